@@ -2,8 +2,8 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { bootstrap, bytes, createGroupcache } from 'groupcache'
-import { valueOf } from './contestants/contestant.js'
-import { generator, zipf } from './zipf.js'
+import { valueOf } from './contestants/contestant.ts'
+import { generator, zipf } from './zipf.ts'
 import type { Group, StandaloneGroupcache } from 'groupcache'
 
 export interface Traffic {

@@ -1,7 +1,7 @@
 // The writes of bench/deploy.ts: a database of versions, sets at a steady rate, and the check for stale reads.
 
-import { generator, zipf } from './zipf.js'
-import type { Read } from './deploy-member.js'
+import { generator, zipf } from './zipf.ts'
+import type { Read } from './deploy-member.ts'
 
 export interface Writer {
   /** @returns when the set resolved, on the clock of {@link Read.began}; undefined if it did not */

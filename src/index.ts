@@ -14,24 +14,24 @@
  * ```
  */
 
-import './util/polyfills.js'
-import { CHECKED_CALLERS, createWithReloadCheck } from './api/reloaded-modules.js'
-import { callersOf } from './util/call-sites.js'
-import { outside } from './util/outside.js'
-import type { GroupcacheOptions, StandaloneGroupcache } from './base/types/groupcache.js'
-import type { ClusterSecurity, ClusterSecurityInit } from './transport/cluster-security.js'
+import './util/polyfills.ts'
+import { CHECKED_CALLERS, createWithReloadCheck } from './api/reloaded-modules.ts'
+import { callersOf } from './util/call-sites.ts'
+import { outside } from './util/outside.ts'
+import type { GroupcacheOptions, StandaloneGroupcache } from './base/types/groupcache.ts'
+import type { ClusterSecurity, ClusterSecurityInit } from './transport/cluster-security.ts'
 
-export { gossipsubSettings } from './transport/gossipsub.js'
-export { groupcache } from './api/groupcache-service.js'
-export { optionsFromEnv } from './api/env-options.js'
-export { stopOnSignals } from './api/stop-on-signals.js'
-export type { Stoppable } from './api/stop-on-signals.js'
-export { endServer, type StopOptions } from './api/web-server.js'
-export { bootstrap } from './discovery/bootstrap.js'
-export { dns } from './discovery/dns.js'
-export { host, mdns } from './discovery/mdns.js'
-export { pull } from './discovery/pull.js'
-export { bytes, json, messagePack } from './memory/codec/index.js'
+export { gossipsubSettings } from './transport/gossipsub.ts'
+export { groupcache } from './api/groupcache-service.ts'
+export { optionsFromEnv } from './api/env-options.ts'
+export { stopOnSignals } from './api/stop-on-signals.ts'
+export type { Stoppable } from './api/stop-on-signals.ts'
+export { endServer, type StopOptions } from './api/web-server.ts'
+export { bootstrap } from './discovery/bootstrap.ts'
+export { dns } from './discovery/dns.ts'
+export { host, mdns } from './discovery/mdns.ts'
+export { pull } from './discovery/pull.ts'
+export { bytes, json, messagePack } from './memory/codec/index.ts'
 export {
   CodecError,
   ConnectionLostError,
@@ -48,14 +48,14 @@ export {
   PeerUnreachableError,
   ProtocolViolationError,
   ValueTooLargeError
-} from './base/errors.js'
-export type { Clock, Timer } from './util/clock.js'
-export type { BootstrapInit } from './discovery/bootstrap.js'
-export type { DnsInit } from './discovery/dns.js'
-export type { HostInit, MdnsInit } from './discovery/mdns.js'
-export type { NameResolver } from './discovery/name-records.js'
-export type { PullFunction, PullInit } from './discovery/pull.js'
-export type { KeyErrorInit } from './base/errors.js'
+} from './base/errors.ts'
+export type { Clock, Timer } from './util/clock.ts'
+export type { BootstrapInit } from './discovery/bootstrap.ts'
+export type { DnsInit } from './discovery/dns.ts'
+export type { HostInit, MdnsInit } from './discovery/mdns.ts'
+export type { NameResolver } from './discovery/name-records.ts'
+export type { PullFunction, PullInit } from './discovery/pull.ts'
+export type { KeyErrorInit } from './base/errors.ts'
 export type {
   Codec,
   Claim,
@@ -79,8 +79,8 @@ export type {
   Duration,
   ManyKey,
   Size
-} from './base/types/group.js'
-export type { MemoizeOptions, Memoized } from './base/types/memoize.js'
+} from './base/types/group.ts'
+export type { MemoizeOptions, Memoized } from './base/types/memoize.ts'
 export type {
   Discovery,
   DiscoveryContext,
@@ -103,7 +103,7 @@ export type {
   Timing,
   TimingPreset,
   WriteOptions
-} from './base/types/groupcache.js'
+} from './base/types/groupcache.ts'
 export type { ClusterSecurity, ClusterSecurityInit }
 
 // These functions import libp2p lazily, so a process that starts no node does not load it.
@@ -126,7 +126,7 @@ export type { ClusterSecurity, ClusterSecurityInit }
 export async function createGroupcache (options?: GroupcacheOptions): Promise<StandaloneGroupcache> {
   const callers = callersOf(createGroupcache, CHECKED_CALLERS)
   const create = async (): Promise<StandaloneGroupcache> =>
-    (await import('./api/standalone-node.js')).createGroupcache(options)
+    (await import('./api/standalone-node.ts')).createGroupcache(options)
   return outside(() => createWithReloadCheck(callers, options, create))
 }
 
@@ -144,5 +144,5 @@ export async function createGroupcache (options?: GroupcacheOptions): Promise<St
  * })
  */
 export async function clusterSecurity (init?: ClusterSecurityInit): Promise<ClusterSecurity> {
-  return (await import('./transport/cluster-security.js')).clusterSecurity(init)
+  return (await import('./transport/cluster-security.ts')).clusterSecurity(init)
 }

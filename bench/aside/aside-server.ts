@@ -1,9 +1,9 @@
 // One process of the fleet. It makes requests at random times while its parent asks for that, and records each of them.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { generator } from '../zipf.js'
+import { generator } from '../zipf.ts'
 import type { GroupOptions } from 'groupcache'
-import type { Request } from './figures.js'
+import type { Request } from './figures.ts'
 
 export interface Setup {
   cache: 'groupcache' | 'Redis'

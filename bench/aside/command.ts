@@ -1,13 +1,13 @@
 // The command `npm run bench -- aside`: a fleet that uses its cache as frameworks do, through get, set and delete.
 
 import { parseArgs } from 'node:util'
-import { compile } from '../../scripts/compile-program.js'
-import { runCommand } from '../suite/command.js'
-import { describeMachine, machineLine } from '../suite/machine.js'
-import { wholeNumber } from '../suite/options.js'
-import { table, type Figures } from './figures.js'
-import { rerunInNamespace } from './packets.js'
-import { runTrial, type Contender } from './trial.js'
+import { compile } from '../../scripts/compile-program.ts'
+import { runCommand } from '../suite/command.ts'
+import { describeMachine, machineLine } from '../suite/machine.ts'
+import { wholeNumber } from '../suite/options.ts'
+import { table, type Figures } from './figures.ts'
+import { rerunInNamespace } from './packets.ts'
+import { runTrial, type Contender } from './trial.ts'
 
 const CONTENDERS = {
   redis: { title: 'Redis', cache: 'Redis' },

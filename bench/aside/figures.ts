@@ -1,6 +1,6 @@
 // Turns the recorded requests of one fleet into figures, and the figures into a table.
 
-import { cpu, markdownTable, ms, whole } from '../suite/markdown.js'
+import { cpu, markdownTable, ms, whole } from '../suite/markdown.ts'
 
 /** Times are in milliseconds. Latency counts from `due`, so that a process cannot hide a delay by beginning late. */
 export interface Request {

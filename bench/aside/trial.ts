@@ -3,11 +3,11 @@
 import { fork, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ServerProcess } from '../contestants/server-process.js'
-import { processorTime } from '../suite/processor-time.js'
-import { figuresOf, type Cost, type Figures, type Request } from './figures.js'
-import { packetsSent } from './packets.js'
-import type { Order, Setup } from './aside-server.js'
+import { ServerProcess } from '../contestants/server-process.ts'
+import { processorTime } from '../suite/processor-time.ts'
+import { figuresOf, type Cost, type Figures, type Request } from './figures.ts'
+import { packetsSent } from './packets.ts'
+import type { Order, Setup } from './aside-server.ts'
 
 export interface Contender extends Pick<Setup, 'cache' | 'options'> {
   title: string

@@ -1,7 +1,7 @@
 // Another member of the clusters in cold.ts.
 
 import { bootstrap, bytes, createGroupcache } from 'groupcache'
-import { loadSlowly } from './cold.js'
+import { loadSlowly } from './cold.ts'
 import type { StandaloneGroupcache } from 'groupcache'
 
 let cache: StandaloneGroupcache | undefined

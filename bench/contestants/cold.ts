@@ -3,11 +3,11 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { bootstrap, bytes, createGroupcache } from 'groupcache'
-import { checkSize, valueOf } from './contestant.js'
-import { inLoops } from './loops.js'
-import { ServerProcess } from './server-process.js'
-import type { Contestant, Work } from './contestant.js'
-import type { Ours } from './groupcache.js'
+import { checkSize, valueOf } from './contestant.ts'
+import { inLoops } from './loops.ts'
+import { ServerProcess } from './server-process.ts'
+import type { Contestant, Work } from './contestant.ts'
+import type { Ours } from './groupcache.ts'
 
 /** The members besides the one that asks. */
 const SERVERS = 2

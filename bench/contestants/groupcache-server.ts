@@ -1,7 +1,7 @@
 // The other process of the groupcache contestant: owns keys, all of them or its share.
 
 import { bytes, createGroupcache } from 'groupcache'
-import { valueOf } from './contestant.js'
+import { valueOf } from './contestant.ts'
 import type { Groupcache } from 'groupcache'
 
 type Request = { name: string, size: number } | { peers: string[] }

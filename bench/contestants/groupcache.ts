@@ -1,10 +1,10 @@
 // The groupcache contestant: get or getMany through the public API, without local copies.
 
 import { bytes, createGroupcache } from 'groupcache'
-import { batchesOf, checkBatch, checkSize, keyCount, pickKeys } from './contestant.js'
-import { askOnce, inLoops } from './loops.js'
-import { ServerProcess } from './server-process.js'
-import type { Contestant, Work } from './contestant.js'
+import { batchesOf, checkBatch, checkSize, keyCount, pickKeys } from './contestant.ts'
+import { askOnce, inLoops } from './loops.ts'
+import { ServerProcess } from './server-process.ts'
+import type { Contestant, Work } from './contestant.ts'
 import type { Group } from 'groupcache'
 
 /** The groupcache contestant, with the keys that the other contestants get too. */

@@ -1,10 +1,10 @@
 // The ioredis contestants, with a Redis server on the same machine. Their values are bytes too.
 
 import { Redis } from 'ioredis'
-import { batchesOf, checkBatch, checkSize, valueOf } from './contestant.js'
-import { askOnce, inLoops } from './loops.js'
-import { withServer } from './server-process.js'
-import type { Contestant, Open, Work } from './contestant.js'
+import { batchesOf, checkBatch, checkSize, valueOf } from './contestant.ts'
+import { askOnce, inLoops } from './loops.ts'
+import { withServer } from './server-process.ts'
+import type { Contestant, Open, Work } from './contestant.ts'
 
 export const openGet = openWith({}, getLoops)
 export const openAutoPipelining = openWith({ enableAutoPipelining: true }, getLoops)

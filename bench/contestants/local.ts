@@ -2,10 +2,10 @@
 
 import { bytes, createGroupcache } from 'groupcache'
 import { LRUCache } from 'lru-cache'
-import { checkSize, keyCount, pickKeys, valueOf } from './contestant.js'
-import { askOnce, inChunks } from './loops.js'
-import type { Contestant, Work } from './contestant.js'
-import type { Ours } from './groupcache.js'
+import { checkSize, keyCount, pickKeys, valueOf } from './contestant.ts'
+import { askOnce, inChunks } from './loops.ts'
+import type { Contestant, Work } from './contestant.ts'
+import type { Ours } from './groupcache.ts'
 import type { Group } from 'groupcache'
 
 async function openOwner (

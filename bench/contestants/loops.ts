@@ -1,7 +1,7 @@
 // The measuring loops, which all contestants share.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { Contestant, Work } from './contestant.js'
+import type { Contestant, Work } from './contestant.ts'
 
 /** Calls between two clock readings, for calls that are faster than reading the clock. */
 const CHUNK = 1_000

@@ -1,7 +1,7 @@
 // Runs a temporary PostgreSQL server for the shops, for as long as this process runs.
 
-import { startPrivatePostgres } from '../../scripts/private-postgres.js'
-import type { Answer } from './server-process.js'
+import { startPrivatePostgres } from '../../scripts/private-postgres.ts'
+import type { Answer } from './server-process.ts'
 
 /** Enough connections for the pools of 64 workers, and the extension that counts their queries. */
 const SETTINGS = { shared_preload_libraries: 'pg_stat_statements', max_connections: '700' }

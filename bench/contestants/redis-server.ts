@@ -3,8 +3,8 @@
 
 import { spawn } from 'node:child_process'
 import { tmpdir } from 'node:os'
-import { freePort } from '../suite/free-port.js'
-import type { Answer } from './server-process.js'
+import { freePort } from '../suite/free-port.ts'
+import type { Answer } from './server-process.ts'
 import type { ChildProcess } from 'node:child_process'
 
 const START_TIMEOUT = 10_000

@@ -3,8 +3,8 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import type { Contestant } from './contestant.js'
-import type { Ours } from './groupcache.js'
+import type { Contestant } from './contestant.ts'
+import type { Ours } from './groupcache.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 /** The minimum number of processes per round. */

@@ -1,16 +1,16 @@
 // The command `npm run bench -- fleet`: four processes with each cache, in the situations where the caches differ.
 
 import { parseArgs } from 'node:util'
-import { compile } from '../../scripts/compile-program.js'
-import { requireBentocache } from '../service/find-bentocache.js'
-import { runCommand } from '../suite/command.js'
-import { describeMachine, machineLine } from '../suite/machine.js'
-import { markdownTable } from '../suite/markdown.js'
-import { wholeNumber } from '../suite/options.js'
-import { runTrial } from './fleet.js'
-import { WORKLOADS } from './workloads.js'
-import type { Contender } from './fleet-server.js'
-import type { Workload, WorkloadName } from './workloads.js'
+import { compile } from '../../scripts/compile-program.ts'
+import { requireBentocache } from '../service/find-bentocache.ts'
+import { runCommand } from '../suite/command.ts'
+import { describeMachine, machineLine } from '../suite/machine.ts'
+import { markdownTable } from '../suite/markdown.ts'
+import { wholeNumber } from '../suite/options.ts'
+import { runTrial } from './fleet.ts'
+import { WORKLOADS } from './workloads.ts'
+import type { Contender } from './fleet-server.ts'
+import type { Workload, WorkloadName } from './workloads.ts'
 
 const NAMES = Object.keys(WORKLOADS).join(',')
 const MAX_SECONDS = 600

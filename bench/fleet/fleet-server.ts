@@ -2,11 +2,11 @@
 
 import { openSync, readSync, writeSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { openCache } from '../service/caches.js'
-import { generator, zipf } from '../zipf.js'
-import { PROCESSES, TICK, WORKLOADS } from './workloads.js'
-import type { CacheSettings, Values } from '../service/caches.js'
-import type { Calls, Outcome, Phase, Workload, WorkloadName } from './workloads.js'
+import { openCache } from '../service/caches.ts'
+import { generator, zipf } from '../zipf.ts'
+import { PROCESSES, TICK, WORKLOADS } from './workloads.ts'
+import type { CacheSettings, Values } from '../service/caches.ts'
+import type { Calls, Outcome, Phase, Workload, WorkloadName } from './workloads.ts'
 
 export interface Contender { cache: 'groupcache' | 'Redis' | 'bentocache', options?: object }
 

@@ -1,6 +1,6 @@
 // What each process of a fleet does, and which figures are reported of it.
 
-import { ms, whole } from '../suite/markdown.js'
+import { ms, whole } from '../suite/markdown.ts'
 
 export const PROCESSES = 4
 /** Each process makes its calls at this interval in milliseconds, whether or not the earlier ones have finished. */

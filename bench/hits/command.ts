@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
-import { MissingError } from '../contestants/contestant.js'
-import { catalogue } from '../interfaces/catalogue.js'
-import { joinCluster } from '../interfaces/cluster.js'
-import { runCalls, type Plan } from '../interfaces/command.js'
-import { compare, costTable, type Costs, type Round } from '../interfaces/costs.js'
+import { MissingError } from '../contestants/contestant.ts'
+import { catalogue } from '../interfaces/catalogue.ts'
+import { joinCluster } from '../interfaces/cluster.ts'
+import { runCalls, type Plan } from '../interfaces/command.ts'
+import { compare, costTable, type Costs, type Round } from '../interfaces/costs.ts'
 
 interface Client {
   get (key: string): Promise<string>

@@ -1,11 +1,11 @@
 // The command `npm run bench -- interfaces`: the CPU time of single calls. The command `hits` has the same options.
 
 import { parseArgs } from 'node:util'
-import { ServerProcess } from '../contestants/server-process.js'
-import { runCommand } from '../suite/command.js'
-import { describeMachine, machineLine } from '../suite/machine.js'
-import { wholeNumber } from '../suite/options.js'
-import { measureInterfaces } from './interfaces.js'
+import { ServerProcess } from '../contestants/server-process.ts'
+import { runCommand } from '../suite/command.ts'
+import { describeMachine, machineLine } from '../suite/machine.ts'
+import { wholeNumber } from '../suite/options.ts'
+import { measureInterfaces } from './interfaces.ts'
 
 export interface Plan { readonly only: RegExp, readonly rounds: number, readonly scale: number }
 

@@ -1,9 +1,9 @@
 // Measures the CPU time of two caches in alternating rounds, and formats it.
 
-import { MissingError } from '../contestants/contestant.js'
-import { markdownTable, whole } from '../suite/markdown.js'
-import { median } from '../suite/median.js'
-import { processorTime } from '../suite/processor-time.js'
+import { MissingError } from '../contestants/contestant.ts'
+import { markdownTable, whole } from '../suite/markdown.ts'
+import { median } from '../suite/median.ts'
+import { processorTime } from '../suite/processor-time.ts'
 
 /** Prepares a round, and returns the work to measure. */
 export type Round = () => Promise<() => Promise<void>>

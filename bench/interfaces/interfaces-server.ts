@@ -1,8 +1,8 @@
 // Another member of the cluster. It owns its share of the keys, and prepares a round when its parent asks for that.
 
-import { joinCluster } from './cluster.js'
-import { forAll, operations, type Step } from './operations.js'
-import { groupcacheSide } from './side.js'
+import { joinCluster } from './cluster.ts'
+import { forAll, operations, type Step } from './operations.ts'
+import { groupcacheSide } from './side.ts'
 
 export interface Order { operation: string, ids: number[] }
 

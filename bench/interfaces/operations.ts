@@ -1,8 +1,8 @@
 // The rows of the table of interfaces. Each runs in the same way with both caches, and checks what it reads.
 
 import assert from 'node:assert/strict'
-import { catalogue, type Product, type ShapeName } from './catalogue.js'
-import type { Side } from './side.js'
+import { catalogue, type Product, type ShapeName } from './catalogue.ts'
+import type { Side } from './side.ts'
 
 export type Step = (side: Side, id: number) => Promise<unknown>
 

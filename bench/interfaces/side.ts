@@ -3,7 +3,7 @@
 import { Keyv } from 'keyv'
 import { KeyvGroupcache } from 'groupcache/keyv'
 import driver from 'groupcache/unstorage'
-import { catalogue, type Product, type ShapeName } from './catalogue.js'
+import { catalogue, type Product, type ShapeName } from './catalogue.ts'
 import type { Groupcache } from 'groupcache'
 import type { Redis } from 'ioredis'
 

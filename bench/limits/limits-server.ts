@@ -3,7 +3,7 @@
 
 import { once } from 'node:events'
 import { bootstrap, createGroupcache } from 'groupcache'
-import { callsOf, type Call } from './calls.js'
+import { callsOf, type Call } from './calls.ts'
 
 export interface Job { readonly name: string, readonly factor: number }
 

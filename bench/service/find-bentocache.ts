@@ -1,7 +1,7 @@
 // Finds bentocache, which is installed apart from the project.
 
 import { existsSync } from 'node:fs'
-import { MissingError } from '../contestants/contestant.js'
+import { MissingError } from '../contestants/contestant.ts'
 
 export const BENTOCACHE_URL = new URL('./bentocache/connect.js', import.meta.url).href
 

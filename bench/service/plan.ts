@@ -1,9 +1,9 @@
 // What is measured. All shops run at the same time and take short turns with the same requests, so a noisy machine
 // slows them equally, and their ratios hold even where the absolute figures do not.
 
-import { WORKERS } from './shops.js'
-import type { RunningShop } from './running-shop.js'
-import type { Visits } from './traffic.js'
+import { WORKERS } from './shops.ts'
+import type { RunningShop } from './running-shop.ts'
+import type { Visits } from './traffic.ts'
 
 /** A phase at full speed ends after `requests` to each shop or, on a slow machine, after `seconds` for each shop. */
 interface Phase { readonly requests: number, readonly seconds: number }

@@ -2,10 +2,10 @@
 
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { timeOfAll } from '../suite/processor-time.js'
+import { timeOfAll } from '../suite/processor-time.ts'
 import type { ChildProcess } from 'node:child_process'
-import type { Target, Traffic } from './traffic.js'
-import type { Done, Order, ShopSettings } from './workers.js'
+import type { Target, Traffic } from './traffic.ts'
+import type { Done, Order, ShopSettings } from './workers.ts'
 
 export class RunningShop {
   readonly visitors: Traffic

@@ -1,13 +1,13 @@
 // The command `npm run bench -- service`: a web shop's API (Express, PostgreSQL, four workers) with each cache.
 
 import { parseArgs } from 'node:util'
-import { runCommand } from '../suite/command.js'
-import { describeMachine, machineLine } from '../suite/machine.js'
-import { CACHES } from './caches.js'
-import { measure } from './plan.js'
-import { openShops } from './shops.js'
-import { shopTable } from './table.js'
-import type { CacheName } from './caches.js'
+import { runCommand } from '../suite/command.ts'
+import { describeMachine, machineLine } from '../suite/machine.ts'
+import { CACHES } from './caches.ts'
+import { measure } from './plan.ts'
+import { openShops } from './shops.ts'
+import { shopTable } from './table.ts'
+import type { CacheName } from './caches.ts'
 
 const DEFAULT_CACHES = 'groupcache,Redis,bentocache'
 

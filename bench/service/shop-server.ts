@@ -1,9 +1,9 @@
 // The program of the shop's processes.
 
-import { openCache } from './caches.js'
-import { Database } from './database.js'
-import { createShop } from './shop.js'
-import { runShop } from './workers.js'
+import { openCache } from './caches.ts'
+import { Database } from './database.ts'
+import { createShop } from './shop.ts'
+import { runShop } from './workers.ts'
 
 await runShop(async settings => {
   const cache = await openCache(settings.cache, settings)

@@ -1,8 +1,8 @@
 // The shop's API: its most frequent requests, each cached for as long as its data allows.
 
 import express from 'express'
-import type { Cache } from './caches.js'
-import type { CartLine, Database, Product } from './database.js'
+import type { Cache } from './caches.ts'
+import type { CartLine, Database, Product } from './database.ts'
 
 const MINUTE = 60_000
 const NUMBER = /^\d{1,9}$/

@@ -1,14 +1,14 @@
 // Starts one shop for each cache, in front of one database. Everything runs on loopback, and ends with this process.
 
-import { ServerProcess } from '../contestants/server-process.js'
-import { compile } from '../../scripts/compile-program.js'
-import { fillDatabase, QueryCount } from './database.js'
-import { BENTOCACHE_URL, requireBentocache } from './find-bentocache.js'
-import { RunningShop } from './running-shop.js'
-import { Visitors } from './visitors.js'
-import type { CacheName } from './caches.js'
-import type { Target, Traffic } from './traffic.js'
-import type { ShopSettings } from './workers.js'
+import { ServerProcess } from '../contestants/server-process.ts'
+import { compile } from '../../scripts/compile-program.ts'
+import { fillDatabase, QueryCount } from './database.ts'
+import { BENTOCACHE_URL, requireBentocache } from './find-bentocache.ts'
+import { RunningShop } from './running-shop.ts'
+import { Visitors } from './visitors.ts'
+import type { CacheName } from './caches.ts'
+import type { Target, Traffic } from './traffic.ts'
+import type { ShopSettings } from './workers.ts'
 
 export interface Shops {
   /** In the order of the names. */

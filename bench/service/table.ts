@@ -1,8 +1,8 @@
 // Formats the figures as the Markdown table of docs/performance.md.
 
-import { cpu, markdownTable, ms, whole } from '../suite/markdown.js'
-import { RATE } from './plan.js'
-import type { Figures } from './plan.js'
+import { cpu, markdownTable, ms, whole } from '../suite/markdown.ts'
+import { RATE } from './plan.ts'
+import type { Figures } from './plan.ts'
 
 const ROWS: Array<[string, (figures: Figures) => string]> = [
   ['Requests per second', ({ warm }) => whole(warm.perSecond)],

@@ -1,8 +1,8 @@
 // The requests of the shop's visitors, and the check that their carts are never stale.
 
-import { generator, zipf } from '../zipf.js'
-import { CATEGORIES, PRODUCTS, WORDS } from './database.js'
-import { Traffic, type Target } from './traffic.js'
+import { generator, zipf } from '../zipf.ts'
+import { CATEGORIES, PRODUCTS, WORDS } from './database.ts'
+import { Traffic, type Target } from './traffic.ts'
 
 const VISITORS = 2_000
 /** Products that a visitor puts in the cart again and again. */

@@ -1,6 +1,6 @@
 // Runs a subcommand of the benchmark.
 
-import { MissingError } from '../contestants/contestant.js'
+import { MissingError } from '../contestants/contestant.ts'
 
 /** Reports wrong options and missing programs in a line, without a stack. */
 export async function runCommand<Options extends object> (

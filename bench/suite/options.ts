@@ -1,8 +1,8 @@
 // Parses the benchmark's command line.
 
 import { parseArgs } from 'node:util'
-import { PARTS, REMOTE_IN_FLIGHT } from './scenarios.js'
-import type { Part } from './scenarios.js'
+import { PARTS, REMOTE_IN_FLIGHT } from './scenarios.ts'
+import type { Part } from './scenarios.ts'
 
 export const HELP = `Compares single operations of groupcache with the alternatives, as ratios of medians
 within one run.

@@ -1,12 +1,12 @@
 // Formats the results: medians, ranges, and groupcache's ratio to each contestant next to its target.
 
-import { median } from './median.js'
-import { missingLine } from './rounds.js'
-import { OURS } from './scenarios.js'
-import type { Machine } from './machine.js'
-import type { BenchOptions } from './options.js'
-import type { Outcome } from './rounds.js'
-import type { Part } from './scenarios.js'
+import { median } from './median.ts'
+import { missingLine } from './rounds.ts'
+import { OURS } from './scenarios.ts'
+import type { Machine } from './machine.ts'
+import type { BenchOptions } from './options.ts'
+import type { Outcome } from './rounds.ts'
+import type { Part } from './scenarios.ts'
 
 interface Figures {
   readonly contestant: string

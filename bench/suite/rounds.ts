@@ -1,13 +1,13 @@
 // Runs a scenario. Its contestants take turns, so that noise on the machine affects them equally.
 
-import { MissingError } from '../contestants/contestant.js'
-import { processorTime } from './processor-time.js'
-import { OURS } from './scenarios.js'
-import type { Contestant } from '../contestants/contestant.js'
-import type { BenchOptions } from './options.js'
-import type { ProcessorTime } from './processor-time.js'
-import type { Progress } from './progress.js'
-import type { Part, Row, Scenario } from './scenarios.js'
+import { MissingError } from '../contestants/contestant.ts'
+import { processorTime } from './processor-time.ts'
+import { OURS } from './scenarios.ts'
+import type { Contestant } from '../contestants/contestant.ts'
+import type { BenchOptions } from './options.ts'
+import type { ProcessorTime } from './processor-time.ts'
+import type { Progress } from './progress.ts'
+import type { Part, Row, Scenario } from './scenarios.ts'
 
 /** Each contestant's calls per second in each round, or the reason why it is missing. */
 export interface Outcome {

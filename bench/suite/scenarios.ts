@@ -1,12 +1,12 @@
 // The scenarios, with their contestants and targets.
 
-import { openJustStarted, openMinuteOld, openWithoutCache } from '../contestants/cold.js'
-import { openGetMany, openGroupcache } from '../contestants/groupcache.js'
-import { openAutoPipelining, openGet, openMgets } from '../contestants/ioredis.js'
-import { openAwaitedLru, openLocalGet, openLru, openPeek } from '../contestants/local.js'
-import { openImport, openImportOfIoredis } from '../contestants/start.js'
-import type { Open } from '../contestants/contestant.js'
-import type { Ours } from '../contestants/groupcache.js'
+import { openJustStarted, openMinuteOld, openWithoutCache } from '../contestants/cold.ts'
+import { openGetMany, openGroupcache } from '../contestants/groupcache.ts'
+import { openAutoPipelining, openGet, openMgets } from '../contestants/ioredis.ts'
+import { openAwaitedLru, openLocalGet, openLru, openPeek } from '../contestants/local.ts'
+import { openImport, openImportOfIoredis } from '../contestants/start.ts'
+import type { Open } from '../contestants/contestant.ts'
+import type { Ours } from '../contestants/groupcache.ts'
 
 /** The parts that --only can select. */
 export const PARTS = ['remote', 'large', 'batch', 'cold', 'start', 'local'] as const

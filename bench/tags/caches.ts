@@ -1,7 +1,7 @@
 // Memoized queries with tags, in each cache as its users would write them.
 
-import { startBentocache, startGroupcache } from '../service/caches.js'
-import type { Cache, CacheSettings } from '../service/caches.js'
+import { startBentocache, startGroupcache } from '../service/caches.ts'
+import type { Cache, CacheSettings } from '../service/caches.ts'
 
 /** Longer than a run, so that only removals keep the values fresh. */
 const TTL = 3_600_000

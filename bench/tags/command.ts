@@ -1,15 +1,15 @@
 // The command `npm run bench -- tags`: a shop of many processes that removes a tag for every write.
 
 import { parseArgs } from 'node:util'
-import { requireBentocache } from '../service/find-bentocache.js'
-import { openShops } from '../service/shops.js'
-import { runCommand } from '../suite/command.js'
-import { describeMachine, machineLine } from '../suite/machine.js'
-import { wholeNumber } from '../suite/options.js'
-import { measure, table, total, type Figures, type Plan } from './plan.js'
-import { Visitors } from './visitors.js'
-import type { RunningShop } from '../service/running-shop.js'
-import type { Switches } from './shop-server.js'
+import { requireBentocache } from '../service/find-bentocache.ts'
+import { openShops } from '../service/shops.ts'
+import { runCommand } from '../suite/command.ts'
+import { describeMachine, machineLine } from '../suite/machine.ts'
+import { wholeNumber } from '../suite/options.ts'
+import { measure, table, total, type Figures, type Plan } from './plan.ts'
+import { Visitors } from './visitors.ts'
+import type { RunningShop } from '../service/running-shop.ts'
+import type { Switches } from './shop-server.ts'
 
 const CACHES = ['groupcache', 'bentocache'] as const
 const MAX_PROCESSES = 64

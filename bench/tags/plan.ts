@@ -1,10 +1,10 @@
 // What is measured of one shop, and the table of the results.
 
-import { after, during, latency, throughput } from '../service/plan.js'
-import { cpu, markdownTable, ms, whole } from '../suite/markdown.js'
-import type { Change, Latency, Queries, Throughput } from '../service/plan.js'
-import type { RunningShop } from '../service/running-shop.js'
-import type { Visitors } from './visitors.js'
+import { after, during, latency, throughput } from '../service/plan.ts'
+import { cpu, markdownTable, ms, whole } from '../suite/markdown.ts'
+import type { Change, Latency, Queries, Throughput } from '../service/plan.ts'
+import type { RunningShop } from '../service/running-shop.ts'
+import type { Visitors } from './visitors.ts'
 
 export interface Plan {
   /** Requests per second in the phases that measure latency. */

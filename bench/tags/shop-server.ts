@@ -1,9 +1,9 @@
 // The program of the shop's processes.
 
-import { Database } from '../service/database.js'
-import { runShop, type ShopSettings } from '../service/workers.js'
-import { withBentocache, withGroupcache } from './caches.js'
-import { createShop } from './shop.js'
+import { Database } from '../service/database.ts'
+import { runShop, type ShopSettings } from '../service/workers.ts'
+import { withBentocache, withGroupcache } from './caches.ts'
+import { createShop } from './shop.ts'
 
 export interface Switches { verify: number, forgetsRemoval: boolean }
 

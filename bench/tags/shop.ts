@@ -2,8 +2,8 @@
 // Carts and lists of best sellers are built from offers, and an offer is built from a product and its price.
 
 import express from 'express'
-import type { Database, Product } from '../service/database.js'
-import type { TaggedCache } from './caches.js'
+import type { Database, Product } from '../service/database.ts'
+import type { TaggedCache } from './caches.ts'
 
 const BEST_SELLERS = 8
 

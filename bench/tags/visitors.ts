@@ -2,10 +2,10 @@
 // Prices and quantities only grow. So a response is stale if it has a smaller one than a write that had been
 // acknowledged before the request began.
 
-import { CATEGORIES, PRODUCTS } from '../service/database.js'
-import { Traffic, type Target } from '../service/traffic.js'
-import { generator, zipf } from '../zipf.js'
-import type { CartItem, Offer } from './shop.js'
+import { CATEGORIES, PRODUCTS } from '../service/database.ts'
+import { Traffic, type Target } from '../service/traffic.ts'
+import { generator, zipf } from '../zipf.ts'
+import type { CartItem, Offer } from './shop.ts'
 
 /** The products that visitors look at. */
 const POPULAR = 2_000

@@ -3,8 +3,8 @@
 import { and, eq, gt } from 'drizzle-orm'
 import { drizzle } from 'drizzle-orm/node-postgres'
 import { integer, pgTable, text } from 'drizzle-orm/pg-core'
-import { PAGE_SIZE } from './shop.js'
-import type { Filter, Product, Shop } from './shop.js'
+import { PAGE_SIZE } from './shop.ts'
+import type { Filter, Product, Shop } from './shop.ts'
 import type { Groupcache } from 'groupcache'
 
 const products = pgTable('products', {

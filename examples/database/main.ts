@@ -4,9 +4,9 @@ import { fork } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import pg from 'pg'
-import { startPrivatePostgres } from '../../scripts/private-postgres.js'
-import { PAGE_SIZE } from './shop.js'
-import type { Product } from './shop.js'
+import { startPrivatePostgres } from '../../scripts/private-postgres.ts'
+import { PAGE_SIZE } from './shop.ts'
+import type { Product } from './shop.ts'
 import type { GroupcacheStats } from 'groupcache'
 
 const PRODUCTS = 25

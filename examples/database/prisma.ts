@@ -2,8 +2,8 @@
 
 import { PrismaPg } from '@prisma/adapter-pg'
 import { PrismaClient } from './generated/client.js'
-import { PAGE_SIZE } from './shop.js'
-import type { Filter, Product, Shop } from './shop.js'
+import { PAGE_SIZE } from './shop.ts'
+import type { Filter, Product, Shop } from './shop.ts'
 import type { Groupcache } from 'groupcache'
 
 export function openShop (cache: Groupcache, url: string): Shop {

@@ -2,11 +2,11 @@
 
 import Fastify from 'fastify'
 import { createGroupcache, host } from 'groupcache'
-import { cachedQuote } from './shop.js'
-import type { Product } from './shop.js'
+import { cachedQuote } from './shop.ts'
+import type { Product } from './shop.ts'
 
 const { ORM, DATABASE_URL = '', CLUSTER } = process.env
-const { openShop } = ORM === 'Prisma' ? await import('./prisma.js') : await import('./drizzle.js')
+const { openShop } = ORM === 'Prisma' ? await import('./prisma.ts') : await import('./drizzle.ts')
 
 const app = Fastify()
 // host() finds the processes of this machine; docs/deploying.md has the settings for production

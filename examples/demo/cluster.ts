@@ -1,9 +1,9 @@
 // Manages the nodes of a run: starts them, waits until they have found each other, and spreads gets over them.
 
-import type { DatabaseAddress } from './database.js'
-import type { Source } from './messages.js'
-import { NodeProcess, type NodeListener } from './node-process.js'
-import { until } from './until.js'
+import type { DatabaseAddress } from './database.ts'
+import type { Source } from './messages.ts'
+import { NodeProcess, type NodeListener } from './node-process.ts'
+import { until } from './until.ts'
 
 /** Milliseconds. Each process needs about a second of CPU time to start, and the machine may be busy. */
 const formDeadline = 180_000

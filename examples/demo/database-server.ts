@@ -5,7 +5,7 @@
 // 60 MB for one platform. PGlite needs none of it, and keeps everything in memory: no folder is left.
 // It runs one statement at a time; the socket server in front of it queues those of all clients.
 
-import { tell } from './live-with-driver.js'
+import { tell } from './live-with-driver.ts'
 import { PGlite } from '@electric-sql/pglite'
 import { PGLiteSocketServer } from '@electric-sql/pglite-socket'
 

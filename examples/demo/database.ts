@@ -3,9 +3,9 @@
 import { fork, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import pg from 'pg'
-import type { CityRow } from './dataset.js'
-import { endChild } from './end-child.js'
-import type { Source } from './messages.js'
+import type { CityRow } from './dataset.ts'
+import { endChild } from './end-child.ts'
+import type { Source } from './messages.ts'
 
 /** Milliseconds. PGlite needs about two seconds of CPU time to start, and the machine may be busy. */
 const startDeadline = 600_000

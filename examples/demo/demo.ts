@@ -2,14 +2,14 @@
 // killed halfway, another joins, and every answer is compared with the data. See worker.ts for how
 // an application uses groupcache; the other files only drive the demo.
 
-import { compile } from '../../scripts/compile-program.js'
-import { Database } from './database.js'
-import { attribution, Dataset } from './dataset.js'
-import { count, duration, percent } from './format.js'
-import { parseOptions, usage, type Options } from './options.js'
-import { Run } from './run.js'
-import { judge } from './verdict.js'
-import { View } from './view.js'
+import { compile } from '../../scripts/compile-program.ts'
+import { Database } from './database.ts'
+import { attribution, Dataset } from './dataset.ts'
+import { count, duration, percent } from './format.ts'
+import { parseOptions, usage, type Options } from './options.ts'
+import { Run } from './run.ts'
+import { judge } from './verdict.ts'
+import { View } from './view.ts'
 
 class Interrupted extends Error {}
 

@@ -1,8 +1,8 @@
 // The IPC messages between the driver and a node.
 
 import type { GroupStats } from 'groupcache'
-import type { DatabaseAddress } from './database.js'
-import type { City } from './dataset.js'
+import type { DatabaseAddress } from './database.ts'
+import type { City } from './dataset.ts'
 
 /** Where a node reads a city: through the cache, or with a query of its own each time. */
 export type Source = 'cache' | 'database'

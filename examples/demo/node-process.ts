@@ -2,8 +2,8 @@
 
 import { fork, type ChildProcess } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
-import { endChild } from './end-child.js'
-import type { Answer, Command, NodeSettings, Report, Source, Status } from './messages.js'
+import { endChild } from './end-child.ts'
+import type { Answer, Command, NodeSettings, Report, Source, Status } from './messages.ts'
 
 /** Milliseconds. */
 const countDeadline = 60_000

@@ -3,13 +3,13 @@
 
 import { spawn } from 'node:child_process'
 import { setTimeout as pause } from 'node:timers/promises'
-import { Cluster } from './cluster.js'
-import type { Database } from './database.js'
-import type { CityRow, Dataset } from './dataset.js'
-import type { Options } from './options.js'
-import type { Source } from './messages.js'
-import { Tally } from './tally.js'
-import { seededRandom, Zipf } from './workload.js'
+import { Cluster } from './cluster.ts'
+import type { Database } from './database.ts'
+import type { CityRow, Dataset } from './dataset.ts'
+import type { Options } from './options.ts'
+import type { Source } from './messages.ts'
+import { Tally } from './tally.ts'
+import { seededRandom, Zipf } from './workload.ts'
 
 /** When it happens, as a fraction of the workload's duration. */
 const killAt = 0.5

@@ -1,8 +1,8 @@
 // Counts the gets of a run, and compares every answer with the data.
 
 import { isDeepStrictEqual } from 'node:util'
-import type { Dataset } from './dataset.js'
-import type { Answer } from './messages.js'
+import type { Dataset } from './dataset.ts'
+import type { Answer } from './messages.ts'
 
 export class Tally {
   asked = 0

@@ -1,8 +1,8 @@
 // The final report, and whether the run counts as a success.
 
-import { count, duration, table } from './format.js'
-import type { Run } from './run.js'
-import type { Tally } from './tally.js'
+import { count, duration, table } from './format.ts'
+import type { Run } from './run.ts'
+import type { Tally } from './tally.ts'
 
 /** Database queries allowed for each key: one, and a little for loads that the kill interrupted. */
 const queriesPerKey = 1.05

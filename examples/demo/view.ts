@@ -2,9 +2,9 @@
 // line.
 
 import { styleText } from 'node:util'
-import { count, percent, table } from './format.js'
-import type { NodeProcess } from './node-process.js'
-import type { Run } from './run.js'
+import { count, percent, table } from './format.ts'
+import type { NodeProcess } from './node-process.ts'
+import type { Run } from './run.ts'
 
 const redrawInterval = 200
 const lineInterval = 2_000

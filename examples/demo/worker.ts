@@ -1,12 +1,12 @@
 // One node: a process as an application would run it, with a cache in front of a database. All that
 // concerns groupcache is in `start` and `answer`; the rest reports to the driver.
 
-import { hangUp, tell } from './live-with-driver.js'
+import { hangUp, tell } from './live-with-driver.ts'
 import { createGroupcache, host, type Group, type Groupcache } from 'groupcache'
 import { createHttpServer, type HttpServer } from 'groupcache/http'
 import pg from 'pg'
-import type { City } from './dataset.js'
-import type { Answer, Command, NodeSettings, Report, Source } from './messages.js'
+import type { City } from './dataset.ts'
+import type { Answer, Command, NodeSettings, Report, Source } from './messages.ts'
 
 const reportInterval = 200
 const sampledKeys = Array.from({ length: 2_000 }, (_, i) => `sample-${i}`)

@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { request } from 'node:http'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import { freePort } from '../free-ports.js'
+import { freePort } from '../free-ports.ts'
 
 interface Answer { square: number, pid: number, loads: number }
 

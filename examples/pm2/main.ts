@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { freePort } from '../free-ports.js'
+import { freePort } from '../free-ports.ts'
 
 interface Answer { square: number, pid: number, loads: number }
 

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { createGroupcache, host } from 'groupcache'
 import { Agent, interceptors, request } from 'undici'
-import { GroupcacheStore } from './store.js'
+import { GroupcacheStore } from './store.ts'
 import type { AddressInfo } from 'node:net'
 
 let asked = 0

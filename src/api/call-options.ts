@@ -1,12 +1,12 @@
 // Checks the options and the lists of keys that a group's methods are called with.
 
-import { jittered } from '../group/loads/load-run.js'
-import { limitedTags } from '../group/tags/limit.js'
-import { abortReason } from '../util/abort-signal.js'
-import { durationOption, lifetime, optionsObject, refuseKey, signalOption, tagsOption } from '../base/validation.js'
-import type { CacheGroup } from '../group/cache-group.js'
-import type { WaitOptions } from '../group/gets/batch.js'
-import type { GetOptions, GetOrSetOptions, SetOptions, SignalOptions } from '../base/types/group.js'
+import { jittered } from '../group/loads/load-run.ts'
+import { limitedTags } from '../group/tags/limit.ts'
+import { abortReason } from '../util/abort-signal.ts'
+import { durationOption, lifetime, optionsObject, refuseKey, signalOption, tagsOption } from '../base/validation.ts'
+import type { CacheGroup } from '../group/cache-group.ts'
+import type { WaitOptions } from '../group/gets/batch.ts'
+import type { GetOptions, GetOrSetOptions, SetOptions, SignalOptions } from '../base/types/group.ts'
 
 export const SET_OPTIONS = ['ttl', 'tags', 'wait', 'signal'] as const
 

@@ -7,19 +7,19 @@
 // 3. The maker queries through it, and the other tenant's rows are cached under the first one's key.
 
 import { AbortError } from '@libp2p/interface'
-import { LoadError } from '../base/errors.js'
-import { Batch, type GetReport, type WaitOptions } from '../group/gets/batch.js'
-import { currentLoad } from '../group/loads/cycle-detector.js'
-import { isForAnother } from '../group/turns/read-once.js'
-import { MISS } from '../memory/group-memory.js'
-import { MakerCaller } from '../util/caller.js'
-import { outsideButTraced } from '../util/outside.js'
-import { warnOfInference } from '../base/context-option.js'
-import { getUnshared, patiently } from './uncached.js'
-import type { LoadContext } from '../base/types/group.js'
-import type { CacheGroup } from '../group/cache-group.js'
-import type { Maker, Taker } from '../group/turns/offer.js'
-import type { Verifier } from './verifier.js'
+import { LoadError } from '../base/errors.ts'
+import { Batch, type GetReport, type WaitOptions } from '../group/gets/batch.ts'
+import { currentLoad } from '../group/loads/cycle-detector.ts'
+import { isForAnother } from '../group/turns/read-once.ts'
+import { MISS } from '../memory/group-memory.ts'
+import { MakerCaller } from '../util/caller.ts'
+import { outsideButTraced } from '../util/outside.ts'
+import { warnOfInference } from '../base/context-option.ts'
+import { getUnshared, patiently } from './uncached.ts'
+import type { LoadContext } from '../base/types/group.ts'
+import type { CacheGroup } from '../group/cache-group.ts'
+import type { Maker, Taker } from '../group/turns/offer.ts'
+import type { Verifier } from './verifier.ts'
 
 export interface PendingCall<V> {
   readonly key: string

@@ -1,16 +1,16 @@
 // A claim is a turn that the application holds: it ends with a value, with a release, or after `loadTimeout`.
 
-import { Batch, type GetReport } from '../group/gets/batch.js'
-import { peek } from '../group/gets/peek.js'
-import { currentDependencies, noteWritten } from '../group/tags/dependencies.js'
-import { untilAborted } from '../util/abort-signal.js'
-import { MakerCaller } from '../util/caller.js'
-import { storedKey } from '../base/long-keys.js'
-import { SET_OPTIONS, checkOptions, valueOptions, waitOptions } from './call-options.js'
-import type { CacheGroup } from '../group/cache-group.js'
-import type { Turn } from '../rpc/turns.js'
-import type { Claim, GetOptions } from '../base/types/group.js'
-import type { WriteScopes } from './write-scope.js'
+import { Batch, type GetReport } from '../group/gets/batch.ts'
+import { peek } from '../group/gets/peek.ts'
+import { currentDependencies, noteWritten } from '../group/tags/dependencies.ts'
+import { untilAborted } from '../util/abort-signal.ts'
+import { MakerCaller } from '../util/caller.ts'
+import { storedKey } from '../base/long-keys.ts'
+import { SET_OPTIONS, checkOptions, valueOptions, waitOptions } from './call-options.ts'
+import type { CacheGroup } from '../group/cache-group.ts'
+import type { Turn } from '../rpc/turns.ts'
+import type { Claim, GetOptions } from '../base/types/group.ts'
+import type { WriteScopes } from './write-scope.ts'
 
 interface ClaimHost {
   writes: Pick<WriteScopes, 'position'>

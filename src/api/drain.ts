@@ -4,7 +4,7 @@
 // 2. The server takes all of its time, which is all of the time of `drain` too.
 // 3. The process ends before the next step of `drain` has begun.
 
-import { ofProcess } from '../util/of-process.js'
+import { ofProcess } from '../util/of-process.ts'
 
 interface Drain {
   /** Milliseconds. */

@@ -1,11 +1,11 @@
 // Turns the GROUPCACHE_* variables, and the flags of the command line, into the options of a member.
 
-import { Config } from '../base/config/config.js'
-import { defined } from '../base/validation.js'
-import { bootstrap } from '../discovery/bootstrap.js'
-import { dns } from '../discovery/dns.js'
-import { host, mdns } from '../discovery/mdns.js'
-import type { Discovery, GroupcacheOptions } from '../base/types/groupcache.js'
+import { Config } from '../base/config/config.ts'
+import { defined } from '../base/validation.ts'
+import { bootstrap } from '../discovery/bootstrap.ts'
+import { dns } from '../discovery/dns.ts'
+import { host, mdns } from '../discovery/mdns.ts'
+import type { Discovery, GroupcacheOptions } from '../base/types/groupcache.ts'
 
 /**
  * Returns the options that the `GROUPCACHE_*` variables give, and no others. So it can override the options in your

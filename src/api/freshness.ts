@@ -1,15 +1,15 @@
 // The calls that need to know how fresh a value is, which only its owner can say: `getEntry` and `has`.
 
-import { ageOf } from '../group/gets/locate.js'
-import { currentDependencies } from '../group/tags/dependencies.js'
-import { untilAborted } from '../util/abort-signal.js'
-import { within } from '../util/clock.js'
-import { storedKey } from '../base/long-keys.js'
-import { durationOption } from '../base/validation.js'
-import { findAnyVersion, findCached } from './uncached.js'
-import type { GetReport } from '../group/gets/batch.js'
-import type { GroupState } from '../group/group-state.js'
-import type { GetOptions } from '../base/types/group.js'
+import { ageOf } from '../group/gets/locate.ts'
+import { currentDependencies } from '../group/tags/dependencies.ts'
+import { untilAborted } from '../util/abort-signal.ts'
+import { within } from '../util/clock.ts'
+import { storedKey } from '../base/long-keys.ts'
+import { durationOption } from '../base/validation.ts'
+import { findAnyVersion, findCached } from './uncached.ts'
+import type { GetReport } from '../group/gets/batch.ts'
+import type { GroupState } from '../group/group-state.ts'
+import type { GetOptions } from '../base/types/group.ts'
 
 /** Milliseconds that `getEntry` waits for the owner to say how old a value is. */
 const AGE_TIMEOUT = 1_000

@@ -6,7 +6,7 @@
 // removal, which would otherwise reverse the order of the two calls. The removal of a tag or a group is repeated in any
 // case, because it also names other values.
 
-import { idOf, type Removal } from '../base/removal.js'
+import { idOf, type Removal } from '../base/removal.ts'
 
 /**
  * A scope repeats at least this many of the newest late removals, which are the likeliest to be its own. Older ones are

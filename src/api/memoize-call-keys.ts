@@ -1,11 +1,11 @@
 // Gives each call of a memoized function its key: the encoded arguments, or the result of the option `key`.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { show } from '../base/errors.js'
-import { shortened } from '../base/long-keys.js'
-import { functionOption } from '../base/validation.js'
-import { warnOnce } from '../util/warnings.js'
-import type { KeyEncoder } from './memoize-key.js'
+import { show } from '../base/errors.ts'
+import { shortened } from '../base/long-keys.ts'
+import { functionOption } from '../base/validation.ts'
+import { warnOnce } from '../util/warnings.ts'
+import type { KeyEncoder } from './memoize-key.ts'
 
 export type KeyOf = (args: unknown[]) => string
 

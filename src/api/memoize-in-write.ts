@@ -1,11 +1,11 @@
 // Memoized calls in the async context of `cache.write`, whose functions may see a transaction.
 
-import { warnOfInference } from '../base/context-option.js'
-import { groupDependency, groupId, keyDependency } from '../base/dependencies.js'
-import { noteRead } from '../group/tags/dependencies.js'
-import { GroupHandle } from './group-handle.js'
-import { getUnshared } from './uncached.js'
-import type { MemoizedCall, CallMakers } from './memoize-maker.js'
+import { warnOfInference } from '../base/context-option.ts'
+import { groupDependency, groupId, keyDependency } from '../base/dependencies.ts'
+import { noteRead } from '../group/tags/dependencies.ts'
+import { GroupHandle } from './group-handle.ts'
+import { getUnshared } from './uncached.ts'
+import type { MemoizedCall, CallMakers } from './memoize-maker.ts'
 
 /**
  * Only a function without tags that cannot see the transaction, through its context, its `this` or an argument

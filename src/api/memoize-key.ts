@@ -8,14 +8,14 @@
 // versions and values in a folder depend on this format, so it must not change.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { MAX_KEY_BYTES } from '../util/constants.js'
-import { show } from '../base/errors.js'
-import { shortenedCall, sortedSpelling } from '../base/key-spellings.js'
-import { digestOf, shortened } from '../base/long-keys.js'
-import { isSignal } from '../base/validation.js'
-import { warnOnce } from '../util/warnings.js'
-import { classesOf, dataOf, kindOf, usesJson, type WithToJSON } from './memoize-arguments.js'
-import { omittedBy } from './memoize-json.js'
+import { MAX_KEY_BYTES } from '../util/constants.ts'
+import { show } from '../base/errors.ts'
+import { shortenedCall, sortedSpelling } from '../base/key-spellings.ts'
+import { digestOf, shortened } from '../base/long-keys.ts'
+import { isSignal } from '../base/validation.ts'
+import { warnOnce } from '../util/warnings.ts'
+import { classesOf, dataOf, kindOf, usesJson, type WithToJSON } from './memoize-arguments.ts'
+import { omittedBy } from './memoize-json.ts'
 
 /** Also ends the descent into a circular structure. */
 const MAX_DEPTH = 100

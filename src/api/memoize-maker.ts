@@ -1,16 +1,16 @@
 // Makes the maker of a memoized call, and decides whether it may use its caller's request; see call.ts.
 
-import { show } from '../base/errors.js'
-import { resultOutside } from '../util/outside.js'
-import { warnOnce } from '../util/warnings.js'
-import { copyOf, isPlain } from './memoize-arguments.js'
-import { CallSignals, signalsOf } from './memoize-signals.js'
-import { ThisWatcher, receivesThis } from './memoize-this.js'
-import type { LoadContext } from '../base/types/group.js'
-import type { MemoizedFunction } from '../group/settings.js'
-import type { Maker } from '../group/turns/offer.js'
-import type { KeyOf } from './memoize-call-keys.js'
-import type { Definition } from './memoize-run.js'
+import { show } from '../base/errors.ts'
+import { resultOutside } from '../util/outside.ts'
+import { warnOnce } from '../util/warnings.ts'
+import { copyOf, isPlain } from './memoize-arguments.ts'
+import { CallSignals, signalsOf } from './memoize-signals.ts'
+import { ThisWatcher, receivesThis } from './memoize-this.ts'
+import type { LoadContext } from '../base/types/group.ts'
+import type { MemoizedFunction } from '../group/settings.ts'
+import type { Maker } from '../group/turns/offer.ts'
+import type { KeyOf } from './memoize-call-keys.ts'
+import type { Definition } from './memoize-run.ts'
 
 export interface MemoizedCall {
   readonly key: string

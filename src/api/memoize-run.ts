@@ -3,14 +3,14 @@
 // A run may also begin with nothing but a key, for `group.get()` and the HTTP server. It decodes the arguments.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { UnknownArgumentsError, show } from '../base/errors.js'
-import { onlyReturnsArray, sourceOf } from '../util/source-text.js'
-import { copyOf } from './memoize-arguments.js'
-import { decodeArguments } from './memoize-key.js'
-import { runWithoutThis } from './memoize-this.js'
-import type { LoadContext } from '../base/types/group.js'
-import type { MemoizeOptions } from '../base/types/memoize.js'
-import type { MemoizedFunction } from '../group/settings.js'
+import { UnknownArgumentsError, show } from '../base/errors.ts'
+import { onlyReturnsArray, sourceOf } from '../util/source-text.ts'
+import { copyOf } from './memoize-arguments.ts'
+import { decodeArguments } from './memoize-key.ts'
+import { runWithoutThis } from './memoize-this.ts'
+import type { LoadContext } from '../base/types/group.ts'
+import type { MemoizeOptions } from '../base/types/memoize.ts'
+import type { MemoizedFunction } from '../group/settings.ts'
 
 /** A function and the checked options that concern its calls. */
 export interface Definition<V> {

@@ -1,9 +1,9 @@
 // The `this` of a memoized function. A key says nothing about it, so a result that was made from it must not be shared.
 // The function runs with a proxy in its place, which shows whether it is used.
 
-import { UnknownArgumentsError, show } from '../base/errors.js'
-import { isArrow, sourceOf } from '../util/source-text.js'
-import { warnOnce } from '../util/warnings.js'
+import { UnknownArgumentsError, show } from '../base/errors.ts'
+import { isArrow, sourceOf } from '../util/source-text.ts'
+import { warnOnce } from '../util/warnings.ts'
 
 type AnyFunction = (...args: never[]) => unknown
 type RunWithThis<V> = (self: unknown) => Promise<V>

@@ -3,8 +3,8 @@
 import { hash } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { versionOption } from '../base/validation.js'
-import { callersOf } from '../util/call-sites.js'
+import { versionOption } from '../base/validation.ts'
+import { callersOf } from '../util/call-sites.ts'
 
 /** 48 bits. The version travels with each result. */
 const DIGEST_LENGTH = 8

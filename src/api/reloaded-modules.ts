@@ -4,10 +4,10 @@
 // Tests also start several members from one line of code, but within one evaluation of their module. Only the stack
 // shows the difference.
 
-import { show } from '../base/errors.js'
-import { ofProcess } from '../util/of-process.js'
-import { warnOnce } from '../util/warnings.js'
-import type { GroupcacheOptions, StandaloneGroupcache } from '../base/types/groupcache.js'
+import { show } from '../base/errors.ts'
+import { ofProcess } from '../util/of-process.ts'
+import { warnOnce } from '../util/warnings.ts'
+import type { GroupcacheOptions, StandaloneGroupcache } from '../base/types/groupcache.ts'
 
 /** The module may create its cache through a few helpers. */
 export const CHECKED_CALLERS = 5

@@ -2,15 +2,15 @@
 // overload the owners.
 
 import { AsyncResource } from 'node:async_hooks'
-import { limitedTags } from '../group/tags/limit.js'
-import { aliasesOf } from '../base/key-spellings.js'
-import { storedKey } from '../base/long-keys.js'
-import { refuseKey, tagsOption } from '../base/validation.js'
-import { SET_OPTIONS, checkOptions } from './call-options.js'
-import type { CacheGroup } from '../group/cache-group.js'
-import type { Bulk } from '../invalidation/writes/open-writes.js'
-import type { SetOptions } from '../base/types/group.js'
-import type { OpenSpellings } from './open-spellings.js'
+import { limitedTags } from '../group/tags/limit.ts'
+import { aliasesOf } from '../base/key-spellings.ts'
+import { storedKey } from '../base/long-keys.ts'
+import { refuseKey, tagsOption } from '../base/validation.ts'
+import { SET_OPTIONS, checkOptions } from './call-options.ts'
+import type { CacheGroup } from '../group/cache-group.ts'
+import type { Bulk } from '../invalidation/writes/open-writes.ts'
+import type { SetOptions } from '../base/types/group.ts'
+import type { OpenSpellings } from './open-spellings.ts'
 
 /** One `setMany` begins no further set while this many are in progress, or their values have this many bytes. */
 const MAX_SETS = 1_000

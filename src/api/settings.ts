@@ -2,14 +2,14 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { homedir } from 'node:os'
-import { DEFAULT_CLUSTER, DEFAULT_HAND_OVER_TIMEOUT, DEFAULT_RPC_TIMEOUT, MAX_MEMBERS } from '../util/constants.js'
-import { MAX_STANDSTILL } from '../util/time-windows.js'
-import { bootstrap } from '../discovery/bootstrap.js'
-import { dns } from '../discovery/dns.js'
-import { automatic, host, mdns } from '../discovery/mdns.js'
-import { pull } from '../discovery/pull.js'
-import { MAX_WEIGHT, MIN_WEIGHT, isWeight } from '../membership/member-record.js'
-import { TIMINGS } from '../membership/timings.js'
+import { DEFAULT_CLUSTER, DEFAULT_HAND_OVER_TIMEOUT, DEFAULT_RPC_TIMEOUT, MAX_MEMBERS } from '../util/constants.ts'
+import { MAX_STANDSTILL } from '../util/time-windows.ts'
+import { bootstrap } from '../discovery/bootstrap.ts'
+import { dns } from '../discovery/dns.ts'
+import { automatic, host, mdns } from '../discovery/mdns.ts'
+import { pull } from '../discovery/pull.ts'
+import { MAX_WEIGHT, MIN_WEIGHT, isWeight } from '../membership/member-record.ts'
+import { TIMINGS } from '../membership/timings.ts'
 import {
   booleanOption,
   durationOption,
@@ -19,14 +19,14 @@ import {
   optionsObject,
   refuse,
   sizeOption, versionOption
-} from '../base/validation.js'
+} from '../base/validation.ts'
 import type {
   Discovery,
   GroupcacheInit,
   GroupcacheLog,
   Timing,
   TimingPreset
-} from '../base/types/groupcache.js'
+} from '../base/types/groupcache.ts'
 
 /** Bytes handed over at a stop, keys and bookkeeping counted. */
 const DEFAULT_HAND_OVER_BYTES = 1024 * 1024 * 1024

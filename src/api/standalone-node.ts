@@ -1,33 +1,33 @@
 // Builds the libp2p node of a standalone member, with the settings that a cache needs: over TCP, or over a transport
 // that the caller passes.
 
-import '../util/polyfills.js'
+import '../util/polyfills.ts'
 import { identify } from '@libp2p/identify'
 import { InvalidParametersError, type PrivateKey } from '@libp2p/interface'
 import { isLoopback } from '@libp2p/utils'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p, type Libp2pOptions } from 'libp2p'
 import { tcp } from '@libp2p/tcp'
-import { MAX_MEMBERS, MAX_PENDING_CONNECTIONS, STREAM_BYTES } from '../util/constants.js'
-import { HANDSHAKE_TIMEOUT } from '../util/patience.js'
-import { ownGossipsub } from '../transport/own-gossipsub.js'
+import { MAX_MEMBERS, MAX_PENDING_CONNECTIONS, STREAM_BYTES } from '../util/constants.ts'
+import { HANDSHAKE_TIMEOUT } from '../util/patience.ts'
+import { ownGossipsub } from '../transport/own-gossipsub.ts'
 import {
   lockWithoutTimers, listenInRanges, announcePublicAddresses, withOwnMeters
-} from '../transport/patches/index.js'
-import { parseAddresses } from '../transport/port-ranges.js'
-import { newsTopicOf } from '../rpc/news-topic.js'
-import { secureCluster } from '../transport/cluster-security.js'
-import { settingsOf, INIT_OPTIONS } from './settings.js'
-import { StandaloneService, type StandaloneComponents } from './standalone-service.js'
-import { functionOption, optionsObject, refuse } from '../base/validation.js'
-import { listenByDefault, parseAddress } from '../transport/addresses.js'
-import { warnOnce } from '../util/warnings.js'
-import { isForRequests } from '../rpc/wire/versions.js'
+} from '../transport/patches/index.ts'
+import { parseAddresses } from '../transport/port-ranges.ts'
+import { newsTopicOf } from '../rpc/news-topic.ts'
+import { secureCluster } from '../transport/cluster-security.ts'
+import { settingsOf, INIT_OPTIONS } from './settings.ts'
+import { StandaloneService, type StandaloneComponents } from './standalone-service.ts'
+import { functionOption, optionsObject, refuse } from '../base/validation.ts'
+import { listenByDefault, parseAddress } from '../transport/addresses.ts'
+import { warnOnce } from '../util/warnings.ts'
+import { isForRequests } from '../rpc/wire/versions.ts'
 import type {
   GroupcacheInit,
   GroupcacheOptions,
   StandaloneGroupcache
-} from '../base/types/groupcache.js'
+} from '../base/types/groupcache.ts'
 import type { GossipSubComponents } from '@libp2p/gossipsub'
 import type { Multiaddr } from '@multiformats/multiaddr'
 

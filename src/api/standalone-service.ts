@@ -2,13 +2,13 @@
 // stops the service.
 
 import { serviceCapabilities, serviceDependencies, type Libp2p, type PeerId, type Startable } from '@libp2p/interface'
-import { nextRound, setRealTimeout, systemClock } from '../util/clock.js'
-import { hostAndPort } from '../transport/addresses.js'
-import { listenErrorOf } from '../transport/error-texts.js'
-import { GonePeers, clearLeftoverTimer, EventLoopHold } from '../transport/patches/index.js'
-import { warnOnce } from '../util/warnings.js'
-import { GroupcacheService } from './groupcache-service.js'
-import type { GroupcacheComponents, GroupcacheInit, StandaloneGroupcache } from '../base/types/groupcache.js'
+import { nextRound, setRealTimeout, systemClock } from '../util/clock.ts'
+import { hostAndPort } from '../transport/addresses.ts'
+import { listenErrorOf } from '../transport/error-texts.ts'
+import { GonePeers, clearLeftoverTimer, EventLoopHold } from '../transport/patches/index.ts'
+import { warnOnce } from '../util/warnings.ts'
+import { GroupcacheService } from './groupcache-service.ts'
+import type { GroupcacheComponents, GroupcacheInit, StandaloneGroupcache } from '../base/types/groupcache.ts'
 import type { TransportManager } from '@libp2p/interface-internal'
 import type { Multiaddr } from '@multiformats/multiaddr'
 

@@ -1,13 +1,13 @@
 // An optional helper that stops a node when the process gets a termination signal.
 
 import { constants } from 'node:os'
-import { messageOf } from '../base/errors.js'
-import { refuse } from '../base/validation.js'
-import { SIGNALS, hasHandler, stopListener, warningsPrinted } from '../util/signals.js'
-import { warn } from '../util/warnings.js'
-import { ofProcess } from '../util/of-process.js'
-import { runDrain } from './drain.js'
-import { closeServer, hasMethods, stopOptions, type StopOptions } from './web-server.js'
+import { messageOf } from '../base/errors.ts'
+import { refuse } from '../base/validation.ts'
+import { SIGNALS, hasHandler, stopListener, warningsPrinted } from '../util/signals.ts'
+import { warn } from '../util/warnings.ts'
+import { ofProcess } from '../util/of-process.ts'
+import { runDrain } from './drain.ts'
+import { closeServer, hasMethods, stopOptions, type StopOptions } from './web-server.ts'
 
 /** Milliseconds after which a signal that has not ended the process counts as ignored. */
 const IGNORED_AFTER = 100

@@ -1,9 +1,9 @@
 // Turns the tags that the application passes to `cache.write` or `removeByTag` into removals.
 
-import { refuseKey, tagOption } from '../base/validation.js'
-import { MAX_REMOVED_TAGS } from '../util/constants.js'
-import type { Removal } from '../base/removal.js'
-import type { Warn } from '../util/warnings.js'
+import { refuseKey, tagOption } from '../base/validation.ts'
+import { MAX_REMOVED_TAGS } from '../util/constants.ts'
+import type { Removal } from '../base/removal.ts'
+import type { Warn } from '../util/warnings.ts'
 
 /**
  * Too many tags clear the group instead, before anything is built for each of them. Their write has usually been

@@ -1,9 +1,9 @@
 // Checks a call of `touch`, and orders it after the earlier writes of this process.
 
-import { storedKey } from '../base/long-keys.js'
-import { checkOptions, valueOptions } from './call-options.js'
-import type { CacheGroup } from '../group/cache-group.js'
-import type { Group, TouchOptions } from '../base/types/group.js'
+import { storedKey } from '../base/long-keys.ts'
+import { checkOptions, valueOptions } from './call-options.ts'
+import type { CacheGroup } from '../group/cache-group.ts'
+import type { Group, TouchOptions } from '../base/types/group.ts'
 
 /** See {@link Group.touch}. */
 export async function touch<V> (

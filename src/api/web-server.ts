@@ -1,10 +1,10 @@
 // Shuts down an application's web server. It has to end before the cache, which its requests need.
 
 import { constants } from 'node:os'
-import { nextRound } from '../util/clock.js'
-import { booleanOption, durationOption, functionOption, optionsObject, refuse } from '../base/validation.js'
-import { drainTimeout, endsWithin, extendDrains } from './drain.js'
-import type { Duration } from '../base/types/group.js'
+import { nextRound } from '../util/clock.ts'
+import { booleanOption, durationOption, functionOption, optionsObject, refuse } from '../base/validation.ts'
+import { drainTimeout, endsWithin, extendDrains } from './drain.ts'
+import type { Duration } from '../base/types/group.ts'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Server as NetServer, Socket } from 'node:net'
 

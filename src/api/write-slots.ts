@@ -1,10 +1,10 @@
 // Limits how many calls of `cache.write` run at a time. Their sets and removals need memory even if they are refused,
 // so the room for them is reserved before a function begins. The other calls wait, in the order in which they came.
 
-import { COST, type CallBudget } from '../base/call-budget.js'
-import { OverloadedError } from '../base/errors.js'
-import { MAX_LOAD_WAIT } from '../util/constants.js'
-import type { Timer } from '../util/clock.js'
+import { COST, type CallBudget } from '../base/call-budget.ts'
+import { OverloadedError } from '../base/errors.ts'
+import { MAX_LOAD_WAIT } from '../util/constants.ts'
+import type { Timer } from '../util/clock.ts'
 
 /** A running call, and one write that it sends. */
 const SLOT_BYTES = COST.queued + COST.scope + COST.request

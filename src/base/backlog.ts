@@ -2,8 +2,8 @@
 // memory of one that has, and fills no queue of a loader or a member. Other calls do not wait for a backlog, so a
 // lasting overload still reaches those queues, which refuse it.
 
-import { inNextRound } from '../util/clock.js'
-import { COST, type CallBudget } from './call-budget.js'
+import { inNextRound } from '../util/clock.ts'
+import { COST, type CallBudget } from './call-budget.ts'
 
 /** The calls of one backlog that run at a time: twice the default of `maxConcurrentLoads`, to keep its slots busy. */
 const MAX_RUNNING = 2_048

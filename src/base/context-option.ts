@@ -1,9 +1,9 @@
 // The option `context`. Without it, the cache infers whether a function uses its caller's request, and warns when that
 // has cost something.
 
-import { show } from './errors.js'
-import { oneOf } from './validation.js'
-import { warnOnce } from '../util/warnings.js'
+import { show } from './errors.ts'
+import { oneOf } from './validation.ts'
+import { warnOnce } from '../util/warnings.ts'
 
 /** Why a function counts as using its caller's request. */
 export interface Inference {

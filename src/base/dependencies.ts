@@ -10,8 +10,8 @@
 //
 // Groups, keys and families are hashes of a fixed length, so a dependency is short and reveals no key.
 
-import { hash32 } from '../util/hash32.js'
-import { dropOldest } from '../util/limits.js'
+import { hash32 } from '../util/hash32.ts'
+import { dropOldest } from '../util/limits.ts'
 
 /** The first character of all dependencies, and of no tag of the application. */
 const MARK = '\x7f'

@@ -1,6 +1,6 @@
 // Decides when a failure that repeats is logged: when it begins, when it turns into another one, and when it is over.
 
-import { messageOf } from './errors.js'
+import { messageOf } from './errors.ts'
 
 export class FailureFilter {
   #last: string | undefined

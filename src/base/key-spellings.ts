@@ -3,7 +3,7 @@
 //
 // The aliases follow from the text of a key, whose format api/memoize-key.ts describes, so any member can compute them.
 
-import { digestOf, shortened } from './long-keys.js'
+import { digestOf, shortened } from './long-keys.ts'
 
 /** A property name with its colon, a string, the label of a class, punctuation, or any other scalar. */
 const TOKEN = /"(?:[^"\\]|\\.)*":?|<[^>]*>|[[\]{},]|[^,[\]{}"<]+|[^]/g

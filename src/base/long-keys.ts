@@ -1,9 +1,9 @@
 // Shortens keys that are too long for the wire format. Reads and writes both pass through here, so they still match.
 
 import { hash } from 'node:crypto'
-import { MAX_KEY_BYTES } from '../util/constants.js'
-import { checkKey, refuse } from './validation.js'
-import { isVariant } from './variants.js'
+import { MAX_KEY_BYTES } from '../util/constants.ts'
+import { checkKey, refuse } from './validation.ts'
+import { isVariant } from './variants.ts'
 
 /** Bytes of UTF-8 in the longest key that a group shortens. Hashing it blocks the event loop for tens of ms. */
 const MAX_LONG_KEY_BYTES = 16 * 1024 * 1024

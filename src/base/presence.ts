@@ -1,6 +1,6 @@
 // Which states of a member count as present.
 
-import type { MemberState } from './types/group.js'
+import type { MemberState } from './types/group.ts'
 
 /** Whether a member takes part: gets are routed to it. */
 export function isPresent<T extends { state: MemberState }> (

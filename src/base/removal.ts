@@ -2,10 +2,10 @@
 // previous values in all members, and the protocol calls that part a removal. So a `Removal` also carries the
 // invalidation of a set.
 
-import { ANY_TAG } from '../util/reserved-tags.js'
+import { ANY_TAG } from '../util/reserved-tags.ts'
 import {
   anyKeyDependency, familyDependency, groupDependency, groupId, isDependency, isTagLike, keyDependency, kindOf
-} from './dependencies.js'
+} from './dependencies.ts'
 
 /** Names values of one group. With `isExpiry`, an owned value stays as a stale one. */
 export type Invalidation =

@@ -1,7 +1,7 @@
 // A variant is the key under which a version of a function keeps its result while another version has the plain key.
 // Members compute it independently, so its form must not change. See docs/internals/dependencies.md.
 
-import { hash32 } from '../util/hash32.js'
+import { hash32 } from '../util/hash32.ts'
 
 const SEPARATOR = '\0\x7fvariant'
 const DIGEST_LENGTH = 7

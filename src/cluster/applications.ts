@@ -2,8 +2,8 @@
 // them are in the same cluster by default, and would otherwise load each other's values.
 
 import { basename, dirname, join, resolve, sep } from 'node:path'
-import { MAX_NAME_BYTES } from '../util/constants.js'
-import { readSystemFile } from '../util/system-file.js'
+import { MAX_NAME_BYTES } from '../util/constants.ts'
+import { readSystemFile } from '../util/system-file.ts'
 
 function packageName (folder: string): string | undefined {
   try {

@@ -1,11 +1,11 @@
 // Checks each connection as it opens: closes it if the peer has too many, and otherwise limits what the
 // connection may hold.
 
-import { MAX_PEER_CONNECTIONS } from '../util/constants.js'
-import { ConnectionLostError, ProtocolViolationError } from '../base/errors.js'
-import { hangUp, limitConnection, consumeAtOnce, limitUpgrades } from '../transport/patches/index.js'
+import { MAX_PEER_CONNECTIONS } from '../util/constants.ts'
+import { ConnectionLostError, ProtocolViolationError } from '../base/errors.ts'
+import { hangUp, limitConnection, consumeAtOnce, limitUpgrades } from '../transport/patches/index.ts'
 import type { Connection } from '@libp2p/interface'
-import type { ClusterContext } from './context.js'
+import type { ClusterContext } from './context.ts'
 
 type GuardContext = Pick<ClusterContext, 'components' | 'network'>
 

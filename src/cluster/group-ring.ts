@@ -1,9 +1,9 @@
 // The ring of one group: only members that have the group own its keys, and if some of them load it, only those.
 
-import { digestOf } from './term-fields.js'
-import { HashRing, hash32, type RingPeer } from '../ring/hash-ring.js'
-import type { GroupTerms } from '../group/peers.js'
-import type { MemberGroups } from './member-groups.js'
+import { digestOf } from './term-fields.ts'
+import { HashRing, hash32, type RingPeer } from '../ring/hash-ring.ts'
+import type { GroupTerms } from '../group/peers.ts'
+import type { MemberGroups } from './member-groups.ts'
 
 /** What this node knows of its own groups. */
 export interface OwnGroups {

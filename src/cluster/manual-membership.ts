@@ -1,11 +1,11 @@
 // Manual membership: the members are this node and the peers that the user or discovery names.
 
 import { isDeepStrictEqual } from 'node:util'
-import { every } from '../util/clock.js'
-import { describedBy, type MemberRecord } from '../membership/member-record.js'
-import type { Network } from '../rpc/network.js'
-import type { NodeContext } from './node-context.js'
-import type { Roster } from './roster.js'
+import { every } from '../util/clock.ts'
+import { describedBy, type MemberRecord } from '../membership/member-record.ts'
+import type { Network } from '../rpc/network.ts'
+import type { NodeContext } from './node-context.ts'
+import type { Roster } from './roster.ts'
 
 /**
  * Nothing probes manual members, so they are pinged at this interval in milliseconds. That finds a silently lost

@@ -1,9 +1,9 @@
 // Which groups another member has: what it announces, corrected by what it answers when it is asked.
 
-import { decodeGroups } from './group-terms.js'
-import { digestOf } from './term-fields.js'
-import type { GroupTerms } from '../group/peers.js'
-import type { MemberRecord } from '../membership/member-record.js'
+import { decodeGroups } from './group-terms.ts'
+import { digestOf } from './term-fields.ts'
+import type { GroupTerms } from '../group/peers.ts'
+import type { MemberRecord } from '../membership/member-record.ts'
 
 /**
  * What this node assumes of a member's group, in addition to its announcement.

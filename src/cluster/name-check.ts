@@ -2,11 +2,11 @@
 // crash, the next process starts under the name before any member has noticed the death. So this node pings the holder
 // of the name.
 
-import { NameTakenError } from '../base/errors.js'
-import { warnOnce } from '../util/warnings.js'
-import { PING } from '../rpc/messages/cluster.js'
-import type { Timer } from '../util/clock.js'
-import type { CoreContext } from './context.js'
+import { NameTakenError } from '../base/errors.ts'
+import { warnOnce } from '../util/warnings.ts'
+import { PING } from '../rpc/messages/cluster.ts'
+import type { Timer } from '../util/clock.ts'
+import type { CoreContext } from './context.ts'
 
 type NameCheckContext = Pick<CoreContext, 'self' | 'view' | 'network' | 'events' | 'clock' | 'log'>
 

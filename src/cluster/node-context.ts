@@ -1,15 +1,15 @@
 // What all parts of a node share from the start. context.ts adds the parts that are built from it.
 
 import type { EventEmitter } from 'node:events'
-import type { Member } from '../base/types/group.js'
-import type { HandOverProgress } from '../base/types/groupcache.js'
-import type { Search } from '../discovery/search.js'
-import type { CacheGroup } from '../group/cache-group.js'
-import type { MemberRecord } from '../membership/member-record.js'
-import type { AwakeClock } from '../util/awake-clock.js'
-import type { Clock } from '../util/clock.js'
-import type { Warn } from '../util/warnings.js'
-import type { OwnGroups } from './group-ring.js'
+import type { Member } from '../base/types/group.ts'
+import type { HandOverProgress } from '../base/types/groupcache.ts'
+import type { Search } from '../discovery/search.ts'
+import type { CacheGroup } from '../group/cache-group.ts'
+import type { MemberRecord } from '../membership/member-record.ts'
+import type { AwakeClock } from '../util/awake-clock.ts'
+import type { Clock } from '../util/clock.ts'
+import type { Warn } from '../util/warnings.ts'
+import type { OwnGroups } from './group-ring.ts'
 import type { Logger } from '@libp2p/interface'
 
 /**

@@ -1,9 +1,9 @@
 // Tracks this node's addresses. libp2p knows them only once it listens, and they may change.
 
-import { every, type Clock } from '../util/clock.js'
-import { MAX_ADDRESSES } from '../util/constants.js'
-import { FailureFilter } from '../base/failure-filter.js'
-import type { GroupcacheComponents } from '../base/types/groupcache.js'
+import { every, type Clock } from '../util/clock.ts'
+import { MAX_ADDRESSES } from '../util/constants.ts'
+import { FailureFilter } from '../base/failure-filter.ts'
+import type { GroupcacheComponents } from '../base/types/groupcache.ts'
 import type { Logger } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 

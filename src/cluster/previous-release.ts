@@ -1,9 +1,9 @@
 // The one switch for all that is held back while the cluster has a member of release 0.7. The next release deletes this
 // file, and everything that reads the switch.
 
-import { VERSION, isAtLeast } from '../rpc/wire/versions.js'
-import type { MemberRecord } from '../membership/member-record.js'
-import type { NodeContext } from './node-context.js'
+import { VERSION, isAtLeast } from '../rpc/wire/versions.ts'
+import type { MemberRecord } from '../membership/member-record.ts'
+import type { NodeContext } from './node-context.ts'
 
 export class PreviousRelease {
   readonly #groups: NodeContext['groups']

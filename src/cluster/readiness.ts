@@ -1,11 +1,11 @@
 // Lets callers of `ready()` wait until there are enough members, and this node is on the ring under its name.
 
 import { TimeoutError } from '@libp2p/interface'
-import { untilAborted } from '../util/abort-signal.js'
-import { oncePerTick } from '../util/clock.js'
-import type { Search } from '../discovery/search.js'
-import type { NameCheck } from './name-check.js'
-import type { View } from './view.js'
+import { untilAborted } from '../util/abort-signal.ts'
+import { oncePerTick } from '../util/clock.ts'
+import type { Search } from '../discovery/search.ts'
+import type { NameCheck } from './name-check.ts'
+import type { View } from './view.ts'
 
 type ReadyWaiter = PromiseWithResolvers<void> & { readonly isDone: () => boolean }
 interface Observed { view: Pick<View, 'size'>, names: Pick<NameCheck, 'taken' | 'isPending'> }

@@ -1,12 +1,12 @@
 // Keeps out peers that run another application, or a release that is too old.
 
-import { PeerUnreachableError, show } from '../base/errors.js'
-import { OLDEST_VERSION, isAtLeast } from '../rpc/wire/versions.js'
-import { MAX_MEMBERS } from '../util/constants.js'
-import { dropOldest } from '../util/limits.js'
-import { warnOnce } from '../util/warnings.js'
-import type { MemberRecord } from '../membership/member-record.js'
-import type { ClusterContext } from './context.js'
+import { PeerUnreachableError, show } from '../base/errors.ts'
+import { OLDEST_VERSION, isAtLeast } from '../rpc/wire/versions.ts'
+import { MAX_MEMBERS } from '../util/constants.ts'
+import { dropOldest } from '../util/limits.ts'
+import { warnOnce } from '../util/warnings.ts'
+import type { MemberRecord } from '../membership/member-record.ts'
+import type { ClusterContext } from './context.ts'
 
 type RefusalContext = Pick<ClusterContext, 'self' | 'roster' | 'view' | 'network' | 'dialler' | 'displayName' | 'warn'>
 

@@ -1,14 +1,14 @@
 // Keeps this node's view up to date: the members that the membership reports, minus those that the user removed.
 // Reports each change of the members and of the ring.
 
-import { oncePerTick, rightAfter } from '../util/clock.js'
-import { MAX_MEMBERS } from '../util/constants.js'
-import { isEnabled } from '../membership/member-record.js'
-import { PreviousRelease } from './previous-release.js'
-import { View } from './view.js'
-import { dropOldest } from '../util/limits.js'
-import type { MemberChange } from '../membership/member-states.js'
-import type { NodeContext } from './node-context.js'
+import { oncePerTick, rightAfter } from '../util/clock.ts'
+import { MAX_MEMBERS } from '../util/constants.ts'
+import { isEnabled } from '../membership/member-record.ts'
+import { PreviousRelease } from './previous-release.ts'
+import { View } from './view.ts'
+import { dropOldest } from '../util/limits.ts'
+import type { MemberChange } from '../membership/member-states.ts'
+import type { NodeContext } from './node-context.ts'
 
 type RosterContext = Omit<NodeContext, 'clock' | 'awake' | 'random' | 'log'>
 

@@ -1,13 +1,13 @@
 // The groups of a store: it creates every group that it is asked for, with the settings of the members that load it. So
 // it needs no code for any of them.
 
-import { AnyCodec } from '../memory/codec/index.js'
-import { groupSettings, type GroupSettings } from '../group/settings.js'
-import { DEFAULT_FORMAT } from '../util/constants.js'
-import { encodeGroups } from './group-terms.js'
-import { announcedFormat } from './term-fields.js'
-import type { LastTerms } from './group-ring.js'
-import type { View } from './view.js'
+import { AnyCodec } from '../memory/codec/index.ts'
+import { groupSettings, type GroupSettings } from '../group/settings.ts'
+import { DEFAULT_FORMAT } from '../util/constants.ts'
+import { encodeGroups } from './group-terms.ts'
+import { announcedFormat } from './term-fields.ts'
+import type { LastTerms } from './group-ring.ts'
+import type { View } from './view.ts'
 
 /** More groups than a service has. Beyond this, the store answers that it lacks the group. */
 const MAX_GROUPS = 10_000

@@ -1,9 +1,9 @@
 // The text of one group's terms: whether the member loads the values, and the settings on which results depend.
 
-import { uint32Bytes } from '../util/bytes.js'
-import { DEFAULT_FORMAT, DEFAULT_LOAD_TIMEOUT, DEFAULT_TTL, MAX_TIMEOUT } from '../util/constants.js'
-import { hash32 } from '../ring/hash-ring.js'
-import type { GroupTerms } from '../group/peers.js'
+import { uint32Bytes } from '../util/bytes.ts'
+import { DEFAULT_FORMAT, DEFAULT_LOAD_TIMEOUT, DEFAULT_TTL, MAX_TIMEOUT } from '../util/constants.ts'
+import { hash32 } from '../ring/hash-ring.ts'
+import type { GroupTerms } from '../group/peers.ts'
 
 /**
  * Characters of a digest: 24 bits of the name's hash. A member that is taken to have a group by mistake says so when it

@@ -1,11 +1,11 @@
 // Warns once for each group whose settings differ between members.
 
-import { show } from '../base/errors.js'
-import { announcedFormat } from './term-fields.js'
-import type { CacheGroup } from '../group/cache-group.js'
-import type { GroupTerms } from '../group/peers.js'
-import type { View } from './view.js'
-import type { Warn } from '../util/warnings.js'
+import { show } from '../base/errors.ts'
+import { announcedFormat } from './term-fields.ts'
+import type { CacheGroup } from '../group/cache-group.ts'
+import type { GroupTerms } from '../group/peers.ts'
+import type { View } from './view.ts'
+import type { Warn } from '../util/warnings.ts'
 
 /** @param warnOnce - gets the group as its subject */
 export function warnOfDifferences (

@@ -1,11 +1,11 @@
 // Dials a list of addresses for discovery: each address until it answers, and again when its peer is lost. An address
 // is left alone while the peer there is a member, and is retried with back-off when it does not answer.
 
-import { isName } from '../transport/addresses.js'
-import { backoff } from '../util/backoff.js'
-import { FailureFilter } from '../base/failure-filter.js'
-import type { Clock, Timer } from '../util/clock.js'
-import type { Concurrency } from '../util/concurrency.js'
+import { isName } from '../transport/addresses.ts'
+import { backoff } from '../util/backoff.ts'
+import { FailureFilter } from '../base/failure-filter.ts'
+import type { Clock, Timer } from '../util/clock.ts'
+import type { Concurrency } from '../util/concurrency.ts'
 import type { Logger, PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 

@@ -1,7 +1,7 @@
 // What the built-in discovery sources get from their node, besides the public context.
 
-import type { DiscoveryContext } from '../base/types/groupcache.js'
-import type { Deployments } from './deployment.js'
+import type { DiscoveryContext } from '../base/types/groupcache.ts'
+import type { Deployments } from './deployment.ts'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 export interface SourceContext extends DiscoveryContext {

@@ -2,10 +2,10 @@
 // with its addresses. Nobody is refused for it, so an address that the user lists always leads into the cluster.
 
 import { hash } from 'node:crypto'
-import { MAX_MEMBERS } from '../util/constants.js'
-import { putLast } from '../util/limits.js'
-import { userName } from '../util/system-facts.js'
-import { warnOnce } from '../util/warnings.js'
+import { MAX_MEMBERS } from '../util/constants.ts'
+import { putLast } from '../util/limits.ts'
+import { userName } from '../util/system-facts.ts'
+import { warnOnce } from '../util/warnings.ts'
 import type { PeerId } from '@libp2p/interface'
 
 /** What a process announces. A member that belongs to every deployment announces none, as members of 0.7 do. */

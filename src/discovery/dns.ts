@@ -3,15 +3,15 @@
 import { Resolver, lookup } from 'node:dns/promises'
 import {
   durationOption, functionOption, hostnameOption, objectOption, optionsObject, portOption
-} from '../base/validation.js'
-import { PORT_RANGE, parseAddresses } from '../transport/port-ranges.js'
-import { FailureFilter } from '../base/failure-filter.js'
-import { NameRecords, type NameResolver } from './name-records.js'
-import { polling } from './polling.js'
-import { searchNames } from './search-domains.js'
-import type { Duration } from '../base/types/group.js'
-import type { Discovery } from '../base/types/groupcache.js'
-import type { Clock } from '../util/clock.js'
+} from '../base/validation.ts'
+import { PORT_RANGE, parseAddresses } from '../transport/port-ranges.ts'
+import { FailureFilter } from '../base/failure-filter.ts'
+import { NameRecords, type NameResolver } from './name-records.ts'
+import { polling } from './polling.ts'
+import { searchNames } from './search-domains.ts'
+import type { Duration } from '../base/types/group.ts'
+import type { Discovery } from '../base/types/groupcache.ts'
+import type { Clock } from '../util/clock.ts'
 
 export interface DnsInit {
   /**

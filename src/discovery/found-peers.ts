@@ -1,11 +1,11 @@
 // Connects to the peers that multicast DNS has found.
 
-import { DialOrder } from '../rpc/connections/dial-order.js'
-import { MAX_ADDRESSES, MAX_LISTED_ADDRESSES } from '../util/constants.js'
-import { Concurrency } from '../util/concurrency.js'
-import { Timers } from '../util/timers.js'
-import type { DiscoveryContext } from '../base/types/groupcache.js'
-import type { Clock } from '../util/clock.js'
+import { DialOrder } from '../rpc/connections/dial-order.ts'
+import { MAX_ADDRESSES, MAX_LISTED_ADDRESSES } from '../util/constants.ts'
+import { Concurrency } from '../util/concurrency.ts'
+import { Timers } from '../util/timers.ts'
+import type { DiscoveryContext } from '../base/types/groupcache.ts'
+import type { Clock } from '../util/clock.ts'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 

@@ -1,9 +1,9 @@
 // Notices that a node is alone against its configuration: it was given addresses, and none of them is its own or leads
 // to a member. Its writes then reach nobody.
 
-import { hostAndPort } from '../transport/addresses.js'
-import { warn } from '../util/warnings.js'
-import type { Clock, Timer } from '../util/clock.js'
+import { hostAndPort } from '../transport/addresses.ts'
+import { warn } from '../util/warnings.ts'
+import type { Clock, Timer } from '../util/clock.ts'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 /** Milliseconds. Longer than a restart of the other members usually takes. */

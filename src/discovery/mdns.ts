@@ -2,12 +2,12 @@
 // host() finds processes of this machine, and sends nothing beyond the loopback interface. The default combines them.
 
 import { networkInterfaces } from 'node:os'
-import { durationOption, optionsObject } from '../base/validation.js'
-import { interfaceAddresses } from '../transport/addresses.js'
-import { every, systemClock, type Clock } from '../util/clock.js'
-import { multicastSource } from './multicast-source.js'
-import type { Duration } from '../base/types/group.js'
-import type { Discovery, DiscoverySource } from '../base/types/groupcache.js'
+import { durationOption, optionsObject } from '../base/validation.ts'
+import { interfaceAddresses } from '../transport/addresses.ts'
+import { every, systemClock, type Clock } from '../util/clock.ts'
+import { multicastSource } from './multicast-source.ts'
+import type { Duration } from '../base/types/group.ts'
+import type { Discovery, DiscoverySource } from '../base/types/groupcache.ts'
 
 /** Milliseconds between two checks whether this machine has a network. */
 const NETWORK_CHECK_INTERVAL = 5_000

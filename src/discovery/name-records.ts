@@ -1,11 +1,11 @@
 // Resolves the addresses behind a DNS name: its A and AAAA records, or those of the targets of its SRV records.
 
 import { isIP } from 'node:net'
-import { messageOf, show } from '../base/errors.js'
-import { isPort } from '../base/validation.js'
-import { MAX_LISTED_ADDRESSES, MAX_LIST_DIALS } from '../util/constants.js'
-import { systemClock, within } from '../util/clock.js'
-import { Concurrency } from '../util/concurrency.js'
+import { messageOf, show } from '../base/errors.ts'
+import { isPort } from '../base/validation.ts'
+import { MAX_LISTED_ADDRESSES, MAX_LIST_DIALS } from '../util/constants.ts'
+import { systemClock, within } from '../util/clock.ts'
+import { Concurrency } from '../util/concurrency.ts'
 
 /** The part of node:dns/promises' `Resolver` that is used, so that one with other servers can be given. */
 export interface NameResolver {

@@ -1,10 +1,10 @@
 // Discovery by calling a function again and again: Consul, the Kubernetes API, a database table.
 
-import { durationOption, functionOption, optionsObject } from '../base/validation.js'
-import { polling } from './polling.js'
-import type { Duration } from '../base/types/group.js'
-import type { Discovery } from '../base/types/groupcache.js'
-import type { Clock } from '../util/clock.js'
+import { durationOption, functionOption, optionsObject } from '../base/validation.ts'
+import { polling } from './polling.ts'
+import type { Duration } from '../base/types/group.ts'
+import type { Discovery } from '../base/types/groupcache.ts'
+import type { Clock } from '../util/clock.ts'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 /** Returns the addresses of all members. It should throw if it cannot find them out. */

@@ -1,8 +1,8 @@
 // Parses the lists of addresses that the user and discovery sources supply.
 
-import { messageOf, show } from '../base/errors.js'
-import { parseAddresses } from '../transport/port-ranges.js'
-import { MAX_LISTED_ADDRESSES } from '../util/constants.js'
+import { messageOf, show } from '../base/errors.ts'
+import { parseAddresses } from '../transport/port-ranges.ts'
+import { MAX_LISTED_ADDRESSES } from '../util/constants.ts'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 /**

@@ -1,6 +1,6 @@
 // Applies the system's search domains to a DNS name, as resolv.conf(5) describes. Node.js' `Resolver` does not.
 
-import { readSystemFile } from '../util/system-file.js'
+import { readSystemFile } from '../util/system-file.ts'
 
 /**
  * Returns the names to ask for, in order. A name with fewer dots than `ndots` is tried with the search domains first:

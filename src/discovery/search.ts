@@ -1,11 +1,11 @@
 // Tracks a node's first search for members. Until it has ended, the node may not know the cluster that is running, so
 // its writes are not complete.
 
-import { HandshakeRefusedError, notStarted } from '../base/errors.js'
-import { readableAddress } from '../transport/addresses.js'
-import { AwakeClock } from '../util/awake-clock.js'
-import { nextRound, type Clock, type Timer } from '../util/clock.js'
-import { warnOnce } from '../util/warnings.js'
+import { HandshakeRefusedError, notStarted } from '../base/errors.ts'
+import { readableAddress } from '../transport/addresses.ts'
+import { AwakeClock } from '../util/awake-clock.ts'
+import { nextRound, type Clock, type Timer } from '../util/clock.ts'
+import { warnOnce } from '../util/warnings.ts'
 
 /** Milliseconds within which members on this machine or network answer a discovery query. */
 const ANSWER_TIME = 1_200

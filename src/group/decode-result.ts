@@ -1,8 +1,8 @@
 // Turns the encoded result of a flight into the value that a caller gets.
 
-import { CodecError } from '../base/errors.js'
-import { NOTHING, type FlightResult } from './flights.js'
-import type { GroupState } from './group-state.js'
+import { CodecError } from '../base/errors.ts'
+import { NOTHING, type FlightResult } from './flights.ts'
+import type { GroupState } from './group-state.ts'
 
 /** The value of a result, for one caller. @throws CodecError */
 export function decodeResult<V> (group: GroupState<V>, key: string, result: FlightResult): V {

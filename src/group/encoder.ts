@@ -3,11 +3,11 @@
 import {
   AnyCodec, encodeWith, formatOf, isFresh, learnedBy, namesClasses, onlyReads, adviceFor, SizeBudget,
   type LearnedClasses
-} from '../memory/codec/index.js'
-import { CodecError, ValueTooLargeError, show, showType, type KeyErrorInit } from '../base/errors.js'
-import { DEFAULT_FORMAT } from '../util/constants.js'
-import { warnOnce } from '../util/warnings.js'
-import type { GroupSettings } from './settings.js'
+} from '../memory/codec/index.ts'
+import { CodecError, ValueTooLargeError, show, showType, type KeyErrorInit } from '../base/errors.ts'
+import { DEFAULT_FORMAT } from '../util/constants.ts'
+import { warnOnce } from '../util/warnings.ts'
+import type { GroupSettings } from './settings.ts'
 
 type EncoderSettings<V> = Pick<GroupSettings<V>, 'codec' | 'maxValueBytes'>
 

@@ -5,13 +5,13 @@
 // not kept. For the removal of a tag, see tag-log.ts, and for that of a source, invalidation/dependents.ts.
 
 import { AbortError } from '@libp2p/interface'
-import { COST, type CallBudget } from '../base/call-budget.js'
-import { coveredTags, isExpiry, sourcesOf, type Removal } from '../base/removal.js'
-import { Cancellation, type Abortable } from '../util/cancellation.js'
-import { TagLog } from './tags/tag-log.js'
-import type { Bar } from '../invalidation/broadcast/bars.js'
-import type { Dependents, Effect } from '../invalidation/dependents.js'
-import type { Content } from '../memory/types.js'
+import { COST, type CallBudget } from '../base/call-budget.ts'
+import { coveredTags, isExpiry, sourcesOf, type Removal } from '../base/removal.ts'
+import { Cancellation, type Abortable } from '../util/cancellation.ts'
+import { TagLog } from './tags/tag-log.ts'
+import type { Bar } from '../invalidation/broadcast/bars.ts'
+import type { Dependents, Effect } from '../invalidation/dependents.ts'
+import type { Content } from '../memory/types.ts'
 
 /** The encoded value that a flight completes with. */
 export interface FlightResult extends Content {

@@ -1,12 +1,12 @@
 // Routes the requests of other members to their groups, except for gets; see get-server.ts.
 
-import { ABORTED, BLOCKERS, HOW_OLD, LIST, RELEASE, SETTLE, WAITS } from '../rpc/messages/read.js'
-import { toError } from '../rpc/wire/remote-failure.js'
-import { listedKeys } from './gets/list-keys.js'
-import { findAge } from './gets/locate.js'
-import type { Ports } from '../invalidation/ports.js'
-import type { Answerers } from '../rpc/answering/answerers.js'
-import type { CacheGroup } from './cache-group.js'
+import { ABORTED, BLOCKERS, HOW_OLD, LIST, RELEASE, SETTLE, WAITS } from '../rpc/messages/read.ts'
+import { toError } from '../rpc/wire/remote-failure.ts'
+import { listedKeys } from './gets/list-keys.ts'
+import { findAge } from './gets/locate.ts'
+import type { Ports } from '../invalidation/ports.ts'
+import type { Answerers } from '../rpc/answering/answerers.ts'
+import type { CacheGroup } from './cache-group.ts'
 
 /** @param groupOf - throws GroupNotFoundError */
 export function handleReads (

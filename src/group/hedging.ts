@@ -1,9 +1,9 @@
 // Decides how long a group waits for a member that has stalled; see the option `hedge`.
 
-import { DEFAULT_HEDGE } from '../util/constants.js'
-import type { LoadTimes } from '../usage/index.js'
-import type { Peers } from './peers.js'
-import type { GroupSettings } from './settings.js'
+import { DEFAULT_HEDGE } from '../util/constants.ts'
+import type { LoadTimes } from '../usage/index.ts'
+import type { Peers } from './peers.ts'
+import type { GroupSettings } from './settings.ts'
 
 /** By default, a get waits for a stalled member for at least this many typical loads, so expensive loads run once. */
 const HEDGE_LOADS = 10

@@ -1,7 +1,7 @@
 // Keeps long work from blocking the event loop. Many batches in a row, or many values that are encoded back to back,
 // would block this process, and other members would take it for dead.
 
-import { inNextRound, type Clock } from '../util/clock.js'
+import { inNextRound, type Clock } from '../util/clock.ts'
 
 /** Once a round of the event loop has taken this many milliseconds, work continues in the next round. */
 const LONG_ROUND = 10

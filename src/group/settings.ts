@@ -3,7 +3,7 @@
 import { InvalidParametersError } from '@libp2p/interface'
 import {
   bytes, classesOption, formatOf, json, markAs, messagePack, messagePackWith, onlyReads, type Classes
-} from '../memory/codec/index.js'
+} from '../memory/codec/index.ts'
 import {
   DEFAULT_FORMAT,
   DEFAULT_HOT_MAX_ITEMS,
@@ -14,15 +14,15 @@ import {
   DEFAULT_MAX_CONCURRENT_LOADS,
   DEFAULT_TTL,
   MAX_VALUE_BYTES
-} from '../util/constants.js'
+} from '../util/constants.ts'
 import {
   booleanOption, durationOption, lifetime, lifetimeOption, methodOption, nameOption, numberOption, objectOption, oneOf,
   optionsObject, refuse, sizeOption, versionOption
-} from '../base/validation.js'
-import { messageOf } from '../base/errors.js'
-import { deduplicated, warn } from '../util/warnings.js'
-import type { Clone } from '../memory/decoded-value.js'
-import type { Codec, GroupOptions, HotOptions, LoadContext, StaleFor } from '../base/types/group.js'
+} from '../base/validation.ts'
+import { messageOf } from '../base/errors.ts'
+import { deduplicated, warn } from '../util/warnings.ts'
+import type { Clone } from '../memory/decoded-value.ts'
+import type { Codec, GroupOptions, HotOptions, LoadContext, StaleFor } from '../base/types/group.ts'
 
 /** The function of a group that `memoize` has created. */
 export interface MemoizedFunction<V> {

@@ -1,12 +1,12 @@
 // Decides whether this process may use a result, given the versions of the code that made it, and else under which key
 // it seeks its own. See docs/internals/dependencies.md.
 
-import { groupId, kindOf, sourceOf, versionDependency, versionOf } from '../base/dependencies.js'
-import { isVariant, variantOf } from '../base/variants.js'
-import { hash32 } from '../util/hash32.js'
-import type { GroupMemory } from '../memory/group-memory.js'
-import type { Clock } from '../util/clock.js'
-import type { KeyOwners, Peers } from './peers.js'
+import { groupId, kindOf, sourceOf, versionDependency, versionOf } from '../base/dependencies.ts'
+import { isVariant, variantOf } from '../base/variants.ts'
+import { hash32 } from '../util/hash32.ts'
+import type { GroupMemory } from '../memory/group-memory.ts'
+import type { Clock } from '../util/clock.ts'
+import type { KeyOwners, Peers } from './peers.ts'
 
 interface VersionedGroup {
   readonly name: string

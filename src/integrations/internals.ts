@@ -1,21 +1,21 @@
 // The one interface through which integrations reach below the public API of a member. Besides this file they import
 // only the public API, base/, util/ and the pure rules in usage/. The test kit alone builds its nodes from api/.
 
-import type { GroupcacheService } from '../api/groupcache-service.js'
-import type { GroupHandle } from '../api/group-handle.js'
-import type { Group } from '../base/types/group.js'
-import type { Groupcache } from '../base/types/groupcache.js'
+import type { GroupcacheService } from '../api/groupcache-service.ts'
+import type { GroupHandle } from '../api/group-handle.ts'
+import type { Group } from '../base/types/group.ts'
+import type { Groupcache } from '../base/types/groupcache.ts'
 
-export { deleteSavedValues } from '../transfer/folder/index.js'
-export { IS_COMMAND, checkDiscovery } from '../api/settings.js'
-export { defaultListen, optionsOf } from '../api/env-options.js'
-export { checkCallKey, spellingsOf } from '../api/memoize-key.js'
-export { copyOf } from '../api/memoize-arguments.js'
-export { handOverOnSignals } from '../api/stop-on-signals.js'
-export { groupSettings } from '../group/settings.js'
-export type { SourceContext } from '../discovery/context.js'
-export type { Counted } from '../group/gets/batch.js'
-export type { Channel } from '../rpc/channel.js'
+export { deleteSavedValues } from '../transfer/folder/index.ts'
+export { IS_COMMAND, checkDiscovery } from '../api/settings.ts'
+export { defaultListen, optionsOf } from '../api/env-options.ts'
+export { checkCallKey, spellingsOf } from '../api/memoize-key.ts'
+export { copyOf } from '../api/memoize-arguments.ts'
+export { handOverOnSignals } from '../api/stop-on-signals.ts'
+export { groupSettings } from '../group/settings.ts'
+export type { SourceContext } from '../discovery/context.ts'
+export type { Counted } from '../group/gets/batch.ts'
+export type { Channel } from '../rpc/channel.ts'
 
 /**
  * What a member has beyond its public interface. All of it is absent if an application passes its own implementation of

@@ -1,10 +1,10 @@
 // The options of a member that an integration starts for a framework: those that it is given, else the environment's.
 
-import { Config } from '../base/config/config.js'
-import { defined } from '../base/validation.js'
-import { checkDiscovery, defaultListen, optionsOf } from './internals.js'
-import type { Size } from '../base/types/group.js'
-import type { GroupcacheOptions } from '../base/types/groupcache.js'
+import { Config } from '../base/config/config.ts'
+import { defined } from '../base/validation.ts'
+import { checkDiscovery, defaultListen, optionsOf } from './internals.ts'
+import type { Size } from '../base/types/group.ts'
+import type { GroupcacheOptions } from '../base/types/groupcache.ts'
 
 interface MemberOptions {
   readonly node: GroupcacheOptions

@@ -10,11 +10,11 @@
 // Unlike a claim, a turn does not wait for a frozen owner or holder: it moves on after the `hedge` of its group.
 
 import { LRUCache } from 'lru-cache'
-import { systemClock, within, type Timer } from '../util/clock.js'
-import { DEFAULT_HEDGE } from '../util/constants.js'
-import { outside, outsideButTraced, resultOutside } from '../util/outside.js'
-import type { Claim } from '../base/types/group.js'
-import type { InternalGroup } from './internals.js'
+import { systemClock, within, type Timer } from '../util/clock.ts'
+import { DEFAULT_HEDGE } from '../util/constants.ts'
+import { outside, outsideButTraced, resultOutside } from '../util/outside.ts'
+import type { Claim } from '../base/types/group.ts'
+import type { InternalGroup } from './internals.ts'
 
 /** Others wait WAIT_FACTOR times as long as the last run took, but at most MAX_WAIT milliseconds. */
 const WAIT_FACTOR = 2

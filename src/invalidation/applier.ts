@@ -1,11 +1,11 @@
 // Applies removals to this member's own memory. A removal drops the member's own values once, when the member first
 // hears its ticket. What it stores afterwards is newer, and stays however often the removal comes again.
 
-import { ConnectionLostError } from '../base/errors.js'
-import { EVERY_GROUP, type Announced, type Removal } from '../base/removal.js'
-import type { Dependents } from './dependents.js'
-import type { InvalidatedGroup, Ports } from './ports.js'
-import type { Part, RemovalLog } from './removal-log.js'
+import { ConnectionLostError } from '../base/errors.ts'
+import { EVERY_GROUP, type Announced, type Removal } from '../base/removal.ts'
+import type { Dependents } from './dependents.ts'
+import type { InvalidatedGroup, Ports } from './ports.ts'
+import type { Part, RemovalLog } from './removal-log.ts'
 
 export class Applier {
   readonly #ports: Ports

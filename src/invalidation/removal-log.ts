@@ -6,17 +6,17 @@
 //
 // The indexes hold only numbers, so they reach much further back than the text.
 
-import { groupId, hashOfKey, hashOfKeyDependency, kindOf, sourceOf } from '../base/dependencies.js'
-import { hash32 } from '../ring/hash-ring.js'
+import { groupId, hashOfKey, hashOfKeyDependency, kindOf, sourceOf } from '../base/dependencies.ts'
+import { hash32 } from '../ring/hash-ring.ts'
 import {
   EVERY_GROUP, bytesOf, namesOf, type Announced, type NewValue, type Removal, type Ticket
-} from '../base/removal.js'
-import { MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS } from '../util/constants.js'
-import { ANY_TAG } from '../util/reserved-tags.js'
-import { MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../util/time-windows.js'
-import { KEY, RowIndex, TIME, VALUE } from './row-index.js'
-import type { Report } from '../rpc/messages/invalidation.js'
-import type { Clock } from '../util/clock.js'
+} from '../base/removal.ts'
+import { MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS } from '../util/constants.ts'
+import { ANY_TAG } from '../util/reserved-tags.ts'
+import { MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../util/time-windows.ts'
+import { KEY, RowIndex, TIME, VALUE } from './row-index.ts'
+import type { Report } from '../rpc/messages/invalidation.ts'
+import type { Clock } from '../util/clock.ts'
 
 /**
  * What this member did about a removal.

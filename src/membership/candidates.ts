@@ -2,9 +2,9 @@
 // name a member that has died since, and on the ring it would own keys that nobody answers for. So such a candidate is
 // dialled first, and becomes a member here when it has sent its own record.
 
-import { STALL_TIME } from '../util/patience.js'
-import { supersedes, type MemberRecord } from './member-record.js'
-import type { MembershipContext } from './context.js'
+import { STALL_TIME } from '../util/patience.ts'
+import { supersedes, type MemberRecord } from './member-record.ts'
+import type { MembershipContext } from './context.ts'
 
 /** How many candidates are verified at a time. The next table names the others again. */
 export const MAX_CANDIDATES = 256

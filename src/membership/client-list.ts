@@ -2,11 +2,11 @@
 // owner, its reporter: see client-news.ts.
 
 import { isDeepStrictEqual } from 'node:util'
-import { asRelayed, isClient, isDescribed, supersedes, type MemberRecord } from './member-record.js'
-import { isPresent } from '../base/presence.js'
-import { MemberTable } from './member-table.js'
-import type { MembershipContext, NewsBatch } from './context.js'
-import type { MemberChange, MemberStates } from './member-states.js'
+import { asRelayed, isClient, isDescribed, supersedes, type MemberRecord } from './member-record.ts'
+import { isPresent } from '../base/presence.ts'
+import { MemberTable } from './member-table.ts'
+import type { MembershipContext, NewsBatch } from './context.ts'
+import type { MemberChange, MemberStates } from './member-states.ts'
 
 interface ClientListInit extends Pick<MembershipContext, 'clock' | 'transport'> {
   self: string

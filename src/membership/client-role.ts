@@ -1,14 +1,14 @@
 // What only a client-only member does: it looks for an owner while it has none, and takes its news from one. An owner's
 // side of that is in client-news.ts.
 
-import { ANSWER_TIME } from '../util/patience.js'
-import { isPresent } from '../base/presence.js'
-import { ClientList } from './client-list.js'
-import type { MembershipContext, NewsBatch } from './context.js'
-import type { MemberRecord } from './member-record.js'
-import type { MemberChange, MemberStates } from './member-states.js'
-import type { MemberTable } from './member-table.js'
-import type { TablePulls } from './table-pulls.js'
+import { ANSWER_TIME } from '../util/patience.ts'
+import { isPresent } from '../base/presence.ts'
+import { ClientList } from './client-list.ts'
+import type { MembershipContext, NewsBatch } from './context.ts'
+import type { MemberRecord } from './member-record.ts'
+import type { MemberChange, MemberStates } from './member-states.ts'
+import type { MemberTable } from './member-table.ts'
+import type { TablePulls } from './table-pulls.ts'
 
 /** Milliseconds between two table exchanges of a client that has no owner. */
 const PULL_INTERVAL = 2 * ANSWER_TIME

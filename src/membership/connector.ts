@@ -1,11 +1,11 @@
 // Keeps this node connected to all members, and decides what a failed dial means. rpc/connections/dial-queue.ts paces
 // the dials.
 
-import { CONNECT_TIMEOUT, STALL_TIME } from '../util/patience.js'
-import type { MembershipContext } from './context.js'
-import type { Detector } from './detector.js'
-import type { MemberStates } from './member-states.js'
-import type { MemberTable } from './member-table.js'
+import { CONNECT_TIMEOUT, STALL_TIME } from '../util/patience.ts'
+import type { MembershipContext } from './context.ts'
+import type { Detector } from './detector.ts'
+import type { MemberStates } from './member-states.ts'
+import type { MemberTable } from './member-table.ts'
 
 /**
  * A newcomer dials all members, which may take `perMember` milliseconds for each. They wait that long, at most `max`,

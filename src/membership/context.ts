@@ -1,9 +1,9 @@
 // What the parts of the membership act with. It all comes from outside, so that they also run in virtual time.
 
-import type { Timing } from '../base/types/groupcache.js'
-import type { Clock } from '../util/clock.js'
-import type { Timers } from '../util/timers.js'
-import type { MemberRecord } from './member-record.js'
+import type { Timing } from '../base/types/groupcache.ts'
+import type { Clock } from '../util/clock.ts'
+import type { Timers } from '../util/timers.ts'
+import type { MemberRecord } from './member-record.ts'
 
 export interface MembershipContext {
   clock: Clock

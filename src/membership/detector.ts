@@ -3,10 +3,10 @@
 //
 // Owners and client-only members probe each other at a rate that depends on the number of neither.
 
-import { Awareness } from './awareness.js'
-import { isClient, type MemberRecord } from './member-record.js'
-import { ProbeOrder } from './probe-order.js'
-import type { MembershipContext } from './context.js'
+import { Awareness } from './awareness.ts'
+import { isClient, type MemberRecord } from './member-record.ts'
+import { ProbeOrder } from './probe-order.ts'
+import type { MembershipContext } from './context.ts'
 
 interface DetectorInit extends MembershipContext {
   /** This node is client-only. */

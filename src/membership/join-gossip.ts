@@ -1,6 +1,6 @@
 // Spreads a join: after this node learns of a new member, it pulls more tables, and announces itself.
 
-import type { MembershipContext } from './context.js'
+import type { MembershipContext } from './context.ts'
 
 /**
  * Mean delay in milliseconds. A node that learns of new members keeps pulling the table of one random member at a time,

@@ -1,8 +1,8 @@
 // The record that describes a member: how it is parsed, and which of two records is newer.
 
 import { isDeepStrictEqual } from 'node:util'
-import { MAX_ADDRESSES, MAX_NAME_BYTES, MAX_RECORD_BYTES } from '../util/constants.js'
-import type { MemberState } from '../base/types/group.js'
+import { MAX_ADDRESSES, MAX_NAME_BYTES, MAX_RECORD_BYTES } from '../util/constants.ts'
+import type { MemberState } from '../base/types/group.ts'
 
 export interface MemberRecord {
   /** The peer id. */

@@ -1,13 +1,13 @@
 // The state machine of each other member: alive, suspect, dead or left. What changes it is the member's own record,
 // reports of others, any of which may be mistaken, and this node's probes.
 
-import { asRelayed, describedBy, isDescribed, supersedes, type MemberRecord } from './member-record.js'
-import { isPresent } from '../base/presence.js'
-import { Suspicions } from './suspicions.js'
-import type { Candidates } from './candidates.js'
-import type { MembershipContext } from './context.js'
-import type { Detector } from './detector.js'
-import type { MemberTable } from './member-table.js'
+import { asRelayed, describedBy, isDescribed, supersedes, type MemberRecord } from './member-record.ts'
+import { isPresent } from '../base/presence.ts'
+import { Suspicions } from './suspicions.ts'
+import type { Candidates } from './candidates.ts'
+import type { MembershipContext } from './context.ts'
+import type { Detector } from './detector.ts'
+import type { MemberTable } from './member-table.ts'
 
 export interface MemberChange {
   kind: 'join' | 'leave' | 'fail' | 'update'

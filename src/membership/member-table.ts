@@ -1,8 +1,8 @@
 // Holds the newest record of each member that this node knows of. Merging is idempotent, and its order does not matter.
 
-import { MAX_MEMBERS } from '../util/constants.js'
-import { isPresent } from '../base/presence.js'
-import { supersedes, type MemberRecord } from './member-record.js'
+import { MAX_MEMBERS } from '../util/constants.ts'
+import { isPresent } from '../base/presence.ts'
+import { supersedes, type MemberRecord } from './member-record.ts'
 
 /** Milliseconds for which a member that died or left is remembered, so that late gossip does not bring it back. */
 export const TOMBSTONE_TTL = 10 * 60_000

@@ -1,11 +1,11 @@
 // Sends this node's record straight to the peers that must know it, and collects their confirmations. Gossip confirms
 // nothing, and does not cross a connection that has just opened.
 
-import { backoff } from '../util/backoff.js'
-import { pause, within } from '../util/clock.js'
-import { RETRY } from '../util/patience.js'
-import { isClient, type MemberRecord } from './member-record.js'
-import type { MembershipContext } from './context.js'
+import { backoff } from '../util/backoff.ts'
+import { pause, within } from '../util/clock.ts'
+import { RETRY } from '../util/patience.ts'
+import { isClient, type MemberRecord } from './member-record.ts'
+import type { MembershipContext } from './context.ts'
 
 interface RecordSenderInit extends Pick<MembershipContext, 'clock' | 'random' | 'transport'> {
   /** This node's current record. */

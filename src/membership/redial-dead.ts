@@ -1,6 +1,6 @@
 // Redials members that were declared dead: after a partition, that is what brings the two halves together again.
 
-import type { MembershipContext } from './context.js'
+import type { MembershipContext } from './context.ts'
 
 /**
  * The most rounds for which a member is skipped. Not forever: a firewall or a proxy may answer on behalf of the other

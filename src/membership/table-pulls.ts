@@ -1,14 +1,14 @@
 // Fetches the member tables of peers: chooses whom to ask, and asks no peer twice at a time. The transport passes each
 // table to Membership.learn.
 
-import { within } from '../util/clock.js'
-import { ANSWER_TIME } from '../util/patience.js'
-import { singleFlight } from '../util/single-flight.js'
-import { isClient, type MemberRecord } from './member-record.js'
-import type { Candidates } from './candidates.js'
-import type { MembershipContext } from './context.js'
-import type { MemberStates } from './member-states.js'
-import type { MemberTable } from './member-table.js'
+import { within } from '../util/clock.ts'
+import { ANSWER_TIME } from '../util/patience.ts'
+import { singleFlight } from '../util/single-flight.ts'
+import { isClient, type MemberRecord } from './member-record.ts'
+import type { Candidates } from './candidates.ts'
+import type { MembershipContext } from './context.ts'
+import type { MemberStates } from './member-states.ts'
+import type { MemberTable } from './member-table.ts'
 
 /** How many owners are asked whether a member has said goodbye. One of them may be leaving too. */
 const MAX_INFORMANTS = 3

@@ -1,6 +1,6 @@
 // The presets of the option `membership`.
 
-import type { Timing, TimingPreset } from '../base/types/groupcache.js'
+import type { Timing, TimingPreset } from '../base/types/groupcache.ts'
 
 /**
  * The others declare a frozen process dead after

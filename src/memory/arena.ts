@@ -2,7 +2,7 @@
 // evicted values would wait for the garbage collector, which lets old garbage grow to several times what is alive:
 // 64 MiB of values were seen to take 240 MiB of the process.
 
-import { MAX_PACKED_BYTES } from '../util/constants.js'
+import { MAX_PACKED_BYTES } from '../util/constants.ts'
 
 /** Short allocations share blocks of this size, each block for allocations of one size class. */
 const BLOCK_BYTES = 4 * MAX_PACKED_BYTES

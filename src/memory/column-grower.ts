@@ -1,6 +1,6 @@
 // Grows the columns of a table without holding up gets. A column is a typed array with one element per slot.
 
-import { release } from './release.js'
+import { release } from './release.ts'
 
 type NumberColumn = Float64Array | Int32Array | Uint32Array | Uint8Array
 

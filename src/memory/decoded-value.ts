@@ -1,10 +1,10 @@
 // A decoded value, from which each caller gets what the option `clone` promises.
 
-import { MAX_PACKED_BYTES } from '../util/constants.js'
-import { isPlainList } from './codec/index.js'
-import { copyableBytes, deepCopy, type IsData } from './deep-copy.js'
-import { freeze, shareDates } from './freeze.js'
-import { HEAP_FACTOR } from './heap-size.js'
+import { MAX_PACKED_BYTES } from '../util/constants.ts'
+import { isPlainList } from './codec/index.ts'
+import { copyableBytes, deepCopy, type IsData } from './deep-copy.ts'
+import { freeze, shareDates } from './freeze.ts'
+import { HEAP_FACTOR } from './heap-size.ts'
 
 /**
  * true = each caller gets a value of its own; 'top' = its own top level of a shared value; false = all callers share

@@ -1,8 +1,8 @@
 // Copies a decoded value for one caller, which takes a fraction of the time of decoding it again. The copy checks
 // nothing, so a value is examined once before it is kept. A value that cannot be copied exactly is decoded each time.
 
-import { isPlainList } from './codec/index.js'
-import { CONTAINER_BYTES, DATE_BYTES, OBJECT_BYTES, SLOT_BYTES, primitiveBytes } from './heap-size.js'
+import { isPlainList } from './codec/index.ts'
+import { CONTAINER_BYTES, DATE_BYTES, OBJECT_BYTES, SLOT_BYTES, primitiveBytes } from './heap-size.ts'
 
 /** Whether the codec makes the objects with this prototype from their enumerable properties alone. */
 export type IsData = (prototype: unknown) => boolean

@@ -8,16 +8,16 @@
 // one. Once one of them is in V8's old generation, all later ones follow it there until the next full collection.
 
 import { markAsUntransferable } from 'node:worker_threads'
-import { MAX_PACKED_BYTES } from '../util/constants.js'
-import { interned } from '../util/strings.js'
-import { MAX_COPY_TTL } from '../util/time-windows.js'
-import { OFFSET_MASK, allocatedBytes } from './arena.js'
-import { ColumnGrower, FIRST_SLOTS } from './column-grower.js'
-import { heapColumn, setIn } from './heap-column.js'
-import { TagIndex, WIDE_LETTER, tagsCost } from './tag-index.js'
-import type { DecodedValue } from './decoded-value.js'
-import type { Lease } from './lease.js'
-import type { NodeMemory } from './node-memory.js'
+import { MAX_PACKED_BYTES } from '../util/constants.ts'
+import { interned } from '../util/strings.ts'
+import { MAX_COPY_TTL } from '../util/time-windows.ts'
+import { OFFSET_MASK, allocatedBytes } from './arena.ts'
+import { ColumnGrower, FIRST_SLOTS } from './column-grower.ts'
+import { heapColumn, setIn } from './heap-column.ts'
+import { TagIndex, WIDE_LETTER, tagsCost } from './tag-index.ts'
+import type { DecodedValue } from './decoded-value.ts'
+import type { Lease } from './lease.ts'
+import type { NodeMemory } from './node-memory.ts'
 
 /** No slot. As a list, it marks a free slot. */
 export const NONE = 0

@@ -15,13 +15,13 @@
 // 2023), but with lists in the order of use, with counts that outlast their entries, and with a share that adapts to
 // the keys that return: see ghost-table.ts.
 
-import { COPY, DELIVERED, FALLBACK, NEW, NONE, PROVEN, REPLICA, type EntryTable } from './entry-table.js'
-import { Expiry, type ExpiryInit } from './expiry.js'
-import { GhostTable, MAX_USES } from './ghost-table.js'
-import { EVICTED, EXPIRED, EndHistory, type Cause } from './history.js'
-import type { NodeMemory } from './node-memory.js'
-import type { MemorySettings } from './types.js'
-import type { Clock } from '../util/clock.js'
+import { COPY, DELIVERED, FALLBACK, NEW, NONE, PROVEN, REPLICA, type EntryTable } from './entry-table.ts'
+import { Expiry, type ExpiryInit } from './expiry.ts'
+import { GhostTable, MAX_USES } from './ghost-table.ts'
+import { EVICTED, EXPIRED, EndHistory, type Cause } from './history.ts'
+import type { NodeMemory } from './node-memory.ts'
+import type { MemorySettings } from './types.ts'
+import type { Clock } from '../util/clock.ts'
 
 /** What may be dropped to make room. Expired values, unread decoded values and delivered values always may. */
 export type Victims = 'unneeded' | 'replicas' | 'any'

@@ -4,11 +4,11 @@
 // are lower bounds: deleting an entry leaves the tree alone, and a block's time is corrected when the block is scanned.
 // So a hit costs nothing, and storing a value usually one comparison.
 
-import { UNSET_TTL } from '../util/constants.js'
-import { outside } from '../util/outside.js'
-import { COPY, FALLBACK, NONE, type EntryTable } from './entry-table.js'
-import { FallbackLease } from './lease.js'
-import type { Clock, Timer } from '../util/clock.js'
+import { UNSET_TTL } from '../util/constants.ts'
+import { outside } from '../util/outside.ts'
+import { COPY, FALLBACK, NONE, type EntryTable } from './entry-table.ts'
+import { FallbackLease } from './lease.ts'
+import type { Clock, Timer } from '../util/clock.ts'
 
 const BLOCK_SLOTS = 32
 /** Blocks that the timer scans in one go: about a millisecond, if all their entries have expired. */

@@ -2,8 +2,8 @@
 // walk that freezes a value also measures it, because it is kept in addition to its encoded form.
 
 import { inspect } from 'node:util'
-import { CONTAINER_BYTES, OBJECT_BYTES, SLOT_BYTES, primitiveBytes } from './heap-size.js'
-import type { IsData } from './deep-copy.js'
+import { CONTAINER_BYTES, OBJECT_BYTES, SLOT_BYTES, primitiveBytes } from './heap-size.ts'
+import type { IsData } from './deep-copy.ts'
 
 /**
  * An object with more Dates is a lookup table rather than a row, and gets no getters for them. Also the number of

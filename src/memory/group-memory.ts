@@ -5,28 +5,28 @@
 // leaves this folder: a reader gets a decoded value or a copy, or passes a sink that copies the bytes at once.
 // `now` comes from the caller, so that a batch reads the clock once.
 
-import { hash32 } from '../ring/hash-ring.js'
-import { MAX_PACKED_BYTES, MAX_FALLBACKS, UNSET_TTL } from '../util/constants.js'
-import { groupDependency, groupId } from '../base/dependencies.js'
-import { coveredTags, isExpiry, removedSources, type Invalidation, type Removal } from '../base/removal.js'
-import { FALLBACK_TTL } from '../util/time-windows.js'
-import { ValueDecoder } from './value-decoder.js'
+import { hash32 } from '../ring/hash-ring.ts'
+import { MAX_PACKED_BYTES, MAX_FALLBACKS, UNSET_TTL } from '../util/constants.ts'
+import { groupDependency, groupId } from '../base/dependencies.ts'
+import { coveredTags, isExpiry, removedSources, type Invalidation, type Removal } from '../base/removal.ts'
+import { FALLBACK_TTL } from '../util/time-windows.ts'
+import { ValueDecoder } from './value-decoder.ts'
 import {
   COPY, DELIVERED, EntryTable, FALLBACK, FIRST_SLOT, NEW, NONE, REPLICA, entryCost, keyFormOf,
   type OnOutlived, type Role
-} from './entry-table.js'
-import { Eviction, type EvictionInit, type Victims } from './eviction.js'
-import { KEY_REMOVED, MAX_ROWS, type Cause } from './history.js'
-import { FallbackLease, type Lease, type NewRing, type ReplicaLease } from './lease.js'
-import { NodeMemory } from './node-memory.js'
-import { RecordReader } from './records.js'
-import { RingChange } from './ring-change.js'
-import { Snapshot, type Selection } from './snapshot.js'
-import { keysPage, survey, type OwnedKeys, type Survey } from './survey.js'
-import { NO_TAGS } from './tag-index.js'
-import type { GroupStats, StaleFor } from '../base/types/group.js'
-import type { Clock } from '../util/clock.js'
-import type { AnswerSink, Content, Description, Entry, Hit, MemorySettings, Want } from './types.js'
+} from './entry-table.ts'
+import { Eviction, type EvictionInit, type Victims } from './eviction.ts'
+import { KEY_REMOVED, MAX_ROWS, type Cause } from './history.ts'
+import { FallbackLease, type Lease, type NewRing, type ReplicaLease } from './lease.ts'
+import { NodeMemory } from './node-memory.ts'
+import { RecordReader } from './records.ts'
+import { RingChange } from './ring-change.ts'
+import { Snapshot, type Selection } from './snapshot.ts'
+import { keysPage, survey, type OwnedKeys, type Survey } from './survey.ts'
+import { NO_TAGS } from './tag-index.ts'
+import type { GroupStats, StaleFor } from '../base/types/group.ts'
+import type { Clock } from '../util/clock.ts'
+import type { AnswerSink, Content, Description, Entry, Hit, MemorySettings, Want } from './types.ts'
 
 export interface GroupMemoryInit<V> extends MemorySettings<V>, EvictionInit {
   /** The read fence. Values of other owners are served only from `leasedFrom` on: removals do not wait before. */

@@ -1,8 +1,8 @@
 // Remembers why the last values that a group owned have ended, for `inspect`. It is a ring buffer of numbers, which
 // knows a key only by its hash.
 
-import { HEAP_FACTOR } from './heap-size.js'
-import type { NodeMemory } from './node-memory.js'
+import { HEAP_FACTOR } from './heap-size.ts'
+import type { NodeMemory } from './node-memory.ts'
 
 /** Why a value has ended. */
 export interface Cause {

@@ -8,8 +8,8 @@
 //   MovingLease       this member's own until the ring changed: wait for their new owner
 //   ReplicaLease      replicas, for when their owner dies
 
-import { CONTACT_WINDOW, FALLBACK_TTL, LEASE, MOMENT } from '../util/time-windows.js'
-import type { HashRing } from '../ring/hash-ring.js'
+import { CONTACT_WINDOW, FALLBACK_TTL, LEASE, MOMENT } from '../util/time-windows.ts'
+import type { HashRing } from '../ring/hash-ring.ts'
 
 /**
  * What happens to a value when its key gets another owner: it is kept under the given lease, becomes this member's own,

@@ -1,7 +1,7 @@
 // One memory limit, and one arena, for all groups of a process. eviction.ts keeps them within that limit.
 
-import { Arena } from './arena.js'
-import { MIN_RELEASED_BYTES, release } from './release.js'
+import { Arena } from './arena.ts'
+import { MIN_RELEASED_BYTES, release } from './release.ts'
 
 /**
  * The default limit, as a fraction of the process's memory. The rest is for the application, and for garbage that is

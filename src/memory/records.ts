@@ -5,8 +5,8 @@
 //
 // The key form is explained at keyFormOf. The tags are a JSON array in UTF-8, or nothing.
 
-import { readKey, type EntryTable } from './entry-table.js'
-import { NO_TAGS } from './tag-index.js'
+import { readKey, type EntryTable } from './entry-table.ts'
+import { NO_TAGS } from './tag-index.ts'
 
 const KEY_FORM = 4
 const LENGTH = 8

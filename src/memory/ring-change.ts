@@ -5,10 +5,10 @@
 // The delay is safe. Removals reach an entry whatever its role, and no entry is served or sent before its role is
 // settled. A contact that has ended meanwhile counts as ended, and the time for new contacts runs from the change.
 
-import { FIRST_SLOT, NEW, NONE, PROVEN, REPLICA } from './entry-table.js'
-import { MovingLease, NOBODY, type Change, type Fate, type Lease, type NewRing } from './lease.js'
-import type { Clock, Timer } from '../util/clock.js'
-import type { Eviction } from './eviction.js'
+import { FIRST_SLOT, NEW, NONE, PROVEN, REPLICA } from './entry-table.ts'
+import { MovingLease, NOBODY, type Change, type Fate, type Lease, type NewRing } from './lease.ts'
+import type { Clock, Timer } from '../util/clock.ts'
+import type { Eviction } from './eviction.ts'
 
 /** Slots that the sweep visits in one go: about a millisecond. */
 const SLICE = 16_384

@@ -1,8 +1,8 @@
 // A cursor over some entries of a group, which packs them into batches for another member or the folder. It holds only
 // their ids: a value is read when its batch is packed, and skipped if it was removed or replaced before.
 
-import { DELIVERED, NEW, NONE, type EntryTable } from './entry-table.js'
-import { recordBytes, writeRecords } from './records.js'
+import { DELIVERED, NEW, NONE, type EntryTable } from './entry-table.ts'
+import { recordBytes, writeRecords } from './records.ts'
 
 /** Limit on the records of a batch, so that a receiver's list of refusals stays short. */
 const MAX_RECORDS = 2_048

@@ -1,7 +1,7 @@
 // Lists and samples the values of a member, for `group.keys()` and the live page.
 
-import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../util/constants.js'
-import { COPY, FALLBACK, FIRST_SLOT, NEW, NONE, PROVEN, REPLICA, type EntryTable } from './entry-table.js'
+import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../util/constants.ts'
+import { COPY, FALLBACK, FIRST_SLOT, NEW, NONE, PROVEN, REPLICA, type EntryTable } from './entry-table.ts'
 
 /** Slots that one page of keys scans at most. */
 const MAX_SCANNED = 65_536

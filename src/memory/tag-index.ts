@@ -4,11 +4,11 @@
 // The tags of an entry are one JSON text. The index is a hash table in a typed array, with a posting for each tag of
 // each entry. Versions are never looked up, and are read at each hit, so they are in lists that entries share.
 
-import { kindAndSourceOf, kindOf, sourceOf } from '../base/dependencies.js'
-import { hash32 } from '../util/hash32.js'
-import { dropOldest } from '../util/limits.js'
-import { heapColumn, setIn } from './heap-column.js'
-import { HEAP_FACTOR } from './heap-size.js'
+import { kindAndSourceOf, kindOf, sourceOf } from '../base/dependencies.ts'
+import { hash32 } from '../util/hash32.ts'
+import { dropOldest } from '../util/limits.ts'
+import { heapColumn, setIn } from './heap-column.ts'
+import { HEAP_FACTOR } from './heap-size.ts'
 
 export const NO_TAGS: readonly string[] = []
 

@@ -1,9 +1,9 @@
 // What the users of a GroupMemory give it, and get from it.
 
-import type { Codec, StaleFor } from '../base/types/group.js'
-import type { Clone } from './decoded-value.js'
-import type { Role } from './entry-table.js'
-import type { Lease } from './lease.js'
+import type { Codec, StaleFor } from '../base/types/group.ts'
+import type { Clone } from './decoded-value.ts'
+import type { Role } from './entry-table.ts'
+import type { Lease } from './lease.ts'
 
 export interface MemorySettings<V> {
   codec: Codec<V>

@@ -1,14 +1,14 @@
 // Decodes the values of one group, and decides which decoded values are kept with their entries.
 
-import { MAX_PACKED_BYTES } from '../util/constants.js'
-import { formatOf, learnedBy, onlyReads, type LearnedClasses } from './codec/index.js'
-import { DecodedValue, type Clone } from './decoded-value.js'
-import { HEAP_FACTOR } from './heap-size.js'
-import type { Codec } from '../base/types/group.js'
-import type { IsData } from './deep-copy.js'
-import type { EntryTable } from './entry-table.js'
-import type { Eviction } from './eviction.js'
-import type { NodeMemory } from './node-memory.js'
+import { MAX_PACKED_BYTES } from '../util/constants.ts'
+import { formatOf, learnedBy, onlyReads, type LearnedClasses } from './codec/index.ts'
+import { DecodedValue, type Clone } from './decoded-value.ts'
+import { HEAP_FACTOR } from './heap-size.ts'
+import type { Codec } from '../base/types/group.ts'
+import type { IsData } from './deep-copy.ts'
+import type { EntryTable } from './entry-table.ts'
+import type { Eviction } from './eviction.ts'
+import type { NodeMemory } from './node-memory.ts'
 
 /**
  * A value that was read n times is kept decoded while the cache is at most n / FILLING_READS full. So a cache with room

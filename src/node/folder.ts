@@ -1,10 +1,10 @@
 // Connects the values in a folder to a member of a cluster: to the members that it knows, the removals that it has
 // heard of, and the keys that it owns.
 
-import { kindOf } from '../base/dependencies.js'
-import { RecordReader } from '../memory/records.js'
-import { SavedValues, type SavedValuesInit } from '../transfer/folder/index.js'
-import type { RingCore } from './ring-core.js'
+import { kindOf } from '../base/dependencies.ts'
+import { RecordReader } from '../memory/records.ts'
+import { SavedValues, type SavedValuesInit } from '../transfer/folder/index.ts'
+import type { RingCore } from './ring-core.ts'
 
 /** Bytes of the values that are copied out of a group's memory at a time. */
 const BATCH_BYTES = 64 * 1024

@@ -1,15 +1,15 @@
 // Runs the membership over libp2p: records travel by gossipsub and by table exchanges, and probes are requests.
 
-import { PeerUnreachableError } from '../base/errors.js'
-import { Membership } from '../membership/membership.js'
-import { newsTopic, newsTopicOf, type NewsTopic } from '../rpc/news-topic.js'
-import { gossipLinks, type GossipLinks } from '../transport/patches/index.js'
-import { warnOfThread } from './network-warnings.js'
-import type { Timing } from '../base/types/groupcache.js'
-import type { ClusterContext } from '../cluster/context.js'
-import type { Refusal } from '../cluster/refusal.js'
-import type { TableExchange } from '../rpc/table-exchange.js'
-import type { RingCore } from './ring-core.js'
+import { PeerUnreachableError } from '../base/errors.ts'
+import { Membership } from '../membership/membership.ts'
+import { newsTopic, newsTopicOf, type NewsTopic } from '../rpc/news-topic.ts'
+import { gossipLinks, type GossipLinks } from '../transport/patches/index.ts'
+import { warnOfThread } from './network-warnings.ts'
+import type { Timing } from '../base/types/groupcache.ts'
+import type { ClusterContext } from '../cluster/context.ts'
+import type { Refusal } from '../cluster/refusal.ts'
+import type { TableExchange } from '../rpc/table-exchange.ts'
+import type { RingCore } from './ring-core.ts'
 
 interface GossipContext extends Pick<ClusterContext, 'components' | 'settings' | 'dialler' | 'warn'> {
   readonly refusal: Refusal

@@ -2,11 +2,11 @@
 // process that has just started. Then the member announces that it owns nothing any more, and hands over what is left
 // while it goes on answering. Then it finishes the writes that it has accepted, and says goodbye.
 
-import { within } from '../util/clock.js'
-import { LEAVE_TIMEOUT } from '../util/constants.js'
-import type { Membership } from '../membership/membership.js'
-import type { RingCore } from './ring-core.js'
-import type { HandOverLimits } from '../transfer/hand-over.js'
+import { within } from '../util/clock.ts'
+import { LEAVE_TIMEOUT } from '../util/constants.ts'
+import type { Membership } from '../membership/membership.ts'
+import type { RingCore } from './ring-core.ts'
+import type { HandOverLimits } from '../transfer/hand-over.ts'
 
 /**
  * The shares of the hand-over's time after which a slow replacement is given up: when it is nominated, when it is sent

@@ -1,7 +1,7 @@
 // Tells the operator why this node does not hear another member.
 
-import type { ClusterContext } from '../cluster/context.js'
-import type { MemberRecord } from '../membership/member-record.js'
+import type { ClusterContext } from '../cluster/context.ts'
+import type { MemberRecord } from '../membership/member-record.ts'
 
 type WarningContext = Pick<ClusterContext, 'view' | 'dialler' | 'displayName' | 'warn'>
 

@@ -1,12 +1,12 @@
 // The figures that the live page shows of one group.
 
-import { groupId, kindOf, sourceOf, versionOf, withoutDependencies } from '../base/dependencies.js'
-import { ageOfOwned, tierOf } from '../group/gets/locate.js'
+import { groupId, kindOf, sourceOf, versionOf, withoutDependencies } from '../base/dependencies.ts'
+import { ageOfOwned, tierOf } from '../group/gets/locate.ts'
 import {
   prefixesOf, shownKey, type GroupFigures, type GroupHoldings, type HeldKey, type MissingKey, type RecentCounts
-} from '../usage/index.js'
-import type { GroupStats } from '../base/types/group.js'
-import type { CacheGroup } from '../group/cache-group.js'
+} from '../usage/index.ts'
+import type { GroupStats } from '../base/types/group.ts'
+import type { CacheGroup } from '../group/cache-group.ts'
 
 /**
  * How many of the largest values and of the key prefixes are listed, and how many values are sampled for the latter.

@@ -1,3 +1,3 @@
 // The entry of the metrics, the operator's log and the reports to the live page.
 
-export { Monitor } from './monitor.js'
+export { Monitor } from './monitor.ts'

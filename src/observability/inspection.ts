@@ -1,8 +1,8 @@
 // Finds out what a key's value is, as this process would get it, or else why there is none.
 
-import { isValidKey } from '../base/validation.js'
-import type { CacheGroup } from '../group/cache-group.js'
-import type { Figures, HeldKey, MissingKey } from '../usage/index.js'
+import { isValidKey } from '../base/validation.ts'
+import type { CacheGroup } from '../group/cache-group.ts'
+import type { Figures, HeldKey, MissingKey } from '../usage/index.ts'
 
 export interface KeyReport {
   readonly held: Omit<HeldKey, 'versions'> | null

@@ -2,24 +2,24 @@
 // and, only while somebody watches, the most requested keys and the delay of the event loop. It also keeps ten minutes
 // of totals, for a page that is opened after an incident.
 
-import { HTTP_SERVER_GROUPS } from '../util/constants.js'
+import { HTTP_SERVER_GROUPS } from '../util/constants.ts'
 import VERSION from '../util/version.js'
-import { Timers } from '../util/timers.js'
+import { Timers } from '../util/timers.ts'
 import {
   Day, MAX_GROUPS, RateSum, totalOf, Usage, type Figures, type GroupFigures, type PastFigures
-} from '../usage/index.js'
-import { figuresOf, heldOf, holdingsOf, missingOf } from './group-figures.js'
-import { MemberEvents } from './member-events.js'
-import { Recent, RECENT_SAMPLES, SAMPLE_INTERVAL, type RecentlyServed } from './recent.js'
-import type { GroupStats } from '../base/types/group.js'
-import type { Groupcache, GroupcacheLog } from '../base/types/groupcache.js'
-import type { Cluster } from '../node/cluster.js'
-import type { CacheGroup } from '../group/cache-group.js'
-import type { FiguresQuestion } from '../rpc/wire/figures.js'
-import type { NodeMemory } from '../memory/node-memory.js'
+} from '../usage/index.ts'
+import { figuresOf, heldOf, holdingsOf, missingOf } from './group-figures.ts'
+import { MemberEvents } from './member-events.ts'
+import { Recent, RECENT_SAMPLES, SAMPLE_INTERVAL, type RecentlyServed } from './recent.ts'
+import type { GroupStats } from '../base/types/group.ts'
+import type { Groupcache, GroupcacheLog } from '../base/types/groupcache.ts'
+import type { Cluster } from '../node/cluster.ts'
+import type { CacheGroup } from '../group/cache-group.ts'
+import type { FiguresQuestion } from '../rpc/wire/figures.ts'
+import type { NodeMemory } from '../memory/node-memory.ts'
 import type { Metrics } from '@libp2p/interface'
-import type { NodeContext } from '../cluster/node-context.js'
-import type { OperatorLog } from './operator-log.js'
+import type { NodeContext } from '../cluster/node-context.ts'
+import type { OperatorLog } from './operator-log.ts'
 
 /** A timer that is this many milliseconds late means that the process stalled. */
 const STALL = 1_000

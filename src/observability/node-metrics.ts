@@ -6,13 +6,13 @@
 // - A hit costs nothing extra: the groups' own counters are read only when the metrics are read. The histograms get one
 //   observation per call that waits, per request and per run of a loader, however many keys these have.
 
-import * as messages from '../rpc/messages/all.js'
+import * as messages from '../rpc/messages/all.ts'
 import VERSION from '../util/version.js'
-import type { GroupStats } from '../base/types/group.js'
-import type { HandOverProgress } from '../base/types/groupcache.js'
-import type { GroupFigures } from '../usage/index.js'
-import type { Monitored, NodeFigures } from './node-figures.js'
-import type { LoadOutcome, Observer } from '../base/tracing.js'
+import type { GroupStats } from '../base/types/group.ts'
+import type { HandOverProgress } from '../base/types/groupcache.ts'
+import type { GroupFigures } from '../usage/index.ts'
+import type { Monitored, NodeFigures } from './node-figures.ts'
+import type { LoadOutcome, Observer } from '../base/tracing.ts'
 import type { CounterGroup, HistogramGroup, Metrics } from '@libp2p/interface'
 import type { Histogram as PrometheusHistogram, Registry } from 'prom-client'
 

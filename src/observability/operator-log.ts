@@ -3,16 +3,16 @@
 // application passes its own log. A quiet day has a handful of lines.
 
 import { isLoopback } from '@libp2p/utils'
-import { hostAndPort } from '../transport/addresses.js'
-import { isTooSmall, loaderTrouble, type GroupFigures, type MemberEvent } from '../usage/index.js'
-import { show } from '../base/errors.js'
-import { escaped } from '../util/text.js'
-import { warningOf } from '../util/warnings.js'
-import type { Replaced } from './member-events.js'
-import type { RecentlyServed } from './recent.js'
-import type { Clock } from '../util/clock.js'
-import type { Member } from '../base/types/group.js'
-import type { GroupcacheLog } from '../base/types/groupcache.js'
+import { hostAndPort } from '../transport/addresses.ts'
+import { isTooSmall, loaderTrouble, type GroupFigures, type MemberEvent } from '../usage/index.ts'
+import { show } from '../base/errors.ts'
+import { escaped } from '../util/text.ts'
+import { warningOf } from '../util/warnings.ts'
+import type { Replaced } from './member-events.ts'
+import type { RecentlyServed } from './recent.ts'
+import type { Clock } from '../util/clock.ts'
+import type { Member } from '../base/types/group.ts'
+import type { GroupcacheLog } from '../base/types/groupcache.ts'
 
 /** Milliseconds for which a group must be healthy before a trouble counts as over, and may be logged again. */
 const LOADER_RECOVERY = 30_000

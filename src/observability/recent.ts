@@ -1,6 +1,6 @@
 // Counts what a group did in the last half minute: a single second says too little.
 
-import type { GroupFigures, RecentCounts } from '../usage/index.js'
+import type { GroupFigures, RecentCounts } from '../usage/index.ts'
 
 /** Milliseconds between two samples, and how many cover half a minute. */
 export const SAMPLE_INTERVAL = 2_000

@@ -1,10 +1,10 @@
 // Finds the values that have a tag, at all members, so that an operator can see what a removal of it would cover.
 
-import { plainKey } from '../base/variants.js'
-import { TAGGED, type TaggedKey, type TaggedPage, type TaggedQuestion } from '../rpc/messages/cluster.js'
-import { within } from '../util/clock.js'
-import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../util/constants.js'
-import type { Monitored } from './node-figures.js'
+import { plainKey } from '../base/variants.ts'
+import { TAGGED, type TaggedKey, type TaggedPage, type TaggedQuestion } from '../rpc/messages/cluster.ts'
+import { within } from '../util/clock.ts'
+import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../util/constants.ts'
+import type { Monitored } from './node-figures.ts'
 
 /** Milliseconds that a member has to send one page. */
 const PAGE_TIMEOUT = 2_000

@@ -1,6 +1,6 @@
 // Says which members should have the value of a key: its owner, and the holder of its replica.
 
-import type { HashRing, RingPeer } from './hash-ring.js'
+import type { HashRing, RingPeer } from './hash-ring.ts'
 
 /**
  * The owner comes first. With two copies the next in line in another zone follows, else the next one on another

@@ -1,8 +1,8 @@
 // News of members, sent to all of them by gossipsub: one topic per cluster, each message one member record.
 
-import { PROTOCOL_VERSION } from '../util/constants.js'
-import { decodeRecord, encodeRecord } from './wire/record-codec.js'
-import type { MemberRecord } from '../membership/member-record.js'
+import { PROTOCOL_VERSION } from '../util/constants.ts'
+import { decodeRecord, encodeRecord } from './wire/record-codec.ts'
+import type { MemberRecord } from '../membership/member-record.ts'
 import type { GossipSub, GossipsubMessage } from '@libp2p/gossipsub'
 import type { Logger } from '@libp2p/interface'
 

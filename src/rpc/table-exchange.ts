@@ -1,17 +1,17 @@
 // Two members swap their member tables over a stream of its own: the asker sends its records, its
 // own first, and closes; the answerer takes them in, and only then sends its own.
 
-import { MAX_MEMBERS, MAX_RECORD_BYTES, MAX_TABLE_STREAMS } from '../util/constants.js'
-import { CONNECT_TIMEOUT } from '../util/patience.js'
-import { ConnectionLostError, ProtocolViolationError } from '../base/errors.js'
-import { untilAborted } from '../util/abort-signal.js'
-import { abortOnFailure, messagesOf, sendMessages } from './streams/streams.js'
-import { decodeRecord, encodeRecord } from './wire/record-codec.js'
-import { ProtocolHandler, type ProtocolInit } from './streams/protocol-handler.js'
-import type { MemberRecord } from '../membership/member-record.js'
-import type { Clock } from '../util/clock.js'
-import type { Dialler } from './connections/dialler.js'
-import type { Network } from './network.js'
+import { MAX_MEMBERS, MAX_RECORD_BYTES, MAX_TABLE_STREAMS } from '../util/constants.ts'
+import { CONNECT_TIMEOUT } from '../util/patience.ts'
+import { ConnectionLostError, ProtocolViolationError } from '../base/errors.ts'
+import { untilAborted } from '../util/abort-signal.ts'
+import { abortOnFailure, messagesOf, sendMessages } from './streams/streams.ts'
+import { decodeRecord, encodeRecord } from './wire/record-codec.ts'
+import { ProtocolHandler, type ProtocolInit } from './streams/protocol-handler.ts'
+import type { MemberRecord } from '../membership/member-record.ts'
+import type { Clock } from '../util/clock.ts'
+import type { Dialler } from './connections/dialler.ts'
+import type { Network } from './network.ts'
 import type { PeerId, Stream, StreamHandler } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
 

@@ -5,13 +5,13 @@
 //   asker ◄── TURN ────────────────── owner      later gets of the key wait at the owner
 //   asker ── SETTLE or RELEASE ─────► owner      the owner stores the value, and answers them
 
-import { MAX_WAITING_GETS } from '../util/constants.js'
-import { ABORTED, RELEASE, SETTLE, type Kept, type MadeValue, type TurnFailure } from './messages/read.js'
-import { newGrant, type Grant } from './wire/ask.js'
-import { toFailure } from './wire/remote-failure.js'
-import type { Lease } from '../memory/lease.js'
-import type { Clock, Timer } from '../util/clock.js'
-import type { Message } from './messages/message.js'
+import { MAX_WAITING_GETS } from '../util/constants.ts'
+import { ABORTED, RELEASE, SETTLE, type Kept, type MadeValue, type TurnFailure } from './messages/read.ts'
+import { newGrant, type Grant } from './wire/ask.ts'
+import { toFailure } from './wire/remote-failure.ts'
+import type { Lease } from '../memory/lease.ts'
+import type { Clock, Timer } from '../util/clock.ts'
+import type { Message } from './messages/message.ts'
 
 /** Whoever has a turn must settle or release it. Neither throws, and only the first call has an effect. */
 export interface Turn extends Omit<Grant, 'id'> {

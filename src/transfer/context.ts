@@ -1,8 +1,8 @@
 // What the parts of a transfer use of their node.
 
-import type { Coherence } from '../invalidation/coherence.js'
-import type { GroupContext, TransferGroup } from './transfer-group.js'
-import type { NodeContext } from '../cluster/node-context.js'
+import type { Coherence } from '../invalidation/coherence.ts'
+import type { GroupContext, TransferGroup } from './transfer-group.ts'
+import type { NodeContext } from '../cluster/node-context.ts'
 
 export interface TransferContext extends GroupContext, Pick<NodeContext, 'awake' | 'events' | 'random' | 'log'> {
   readonly groups: () => TransferGroup[]

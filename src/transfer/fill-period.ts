@@ -9,12 +9,12 @@
 //
 // A member that goes leaves nothing behind for the keys that keep their owner and their holder, so their fills go on.
 
-import { hash32, type HashRing } from '../ring/hash-ring.js'
-import { placement } from '../ring/placement.js'
-import { FILL_DELAY, LEASE, LEFTOVERS_KEPT_FOR } from '../util/time-windows.js'
-import type { View } from '../cluster/view.js'
-import type { GroupParts } from '../group/peers.js'
-import type { RingHistory } from './ring-history.js'
+import { hash32, type HashRing } from '../ring/hash-ring.ts'
+import { placement } from '../ring/placement.ts'
+import { FILL_DELAY, LEASE, LEFTOVERS_KEPT_FOR } from '../util/time-windows.ts'
+import type { View } from '../cluster/view.ts'
+import type { GroupParts } from '../group/peers.ts'
+import type { RingHistory } from './ring-history.ts'
 
 interface FilledGroup extends Pick<GroupParts, 'name' | 'memory' | 'settings'> {
   readonly history: RingHistory

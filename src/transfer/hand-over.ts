@@ -4,13 +4,13 @@
 //   a replacement is waiting      all values that this member owns, as replicas, before the replacement takes its keys
 //   this member stops             what is left, within the limits of the `handOver` option
 
-import { pause, within } from '../util/clock.js'
-import { HAND_OVER_DELAY } from '../util/constants.js'
-import { NEWS_TIME, type Sender } from './sender.js'
-import type { HandOverProgress } from '../base/types/groupcache.js'
-import type { Snapshot } from '../memory/snapshot.js'
-import type { TransferContext } from './context.js'
-import type { TransferGroup } from './transfer-group.js'
+import { pause, within } from '../util/clock.ts'
+import { HAND_OVER_DELAY } from '../util/constants.ts'
+import { NEWS_TIME, type Sender } from './sender.ts'
+import type { HandOverProgress } from '../base/types/groupcache.ts'
+import type { Snapshot } from '../memory/snapshot.ts'
+import type { TransferContext } from './context.ts'
+import type { TransferGroup } from './transfer-group.ts'
 
 export interface HandOverLimits {
   /** Milliseconds. */

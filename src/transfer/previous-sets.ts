@@ -3,16 +3,16 @@
 // 1. The previous owner stores a set, and the new owner stores another.
 // 2. Each then hears of the other's set for the first time, and drops its own value.
 
-import { hash32 } from '../ring/hash-ring.js'
-import { within } from '../util/clock.js'
-import { ANSWER_TIME } from '../util/patience.js'
-import { retry } from '../util/retry.js'
-import { singleFlight } from '../util/single-flight.js'
-import { MAX_STANDSTILL } from '../util/time-windows.js'
-import type { Ticket } from '../base/removal.js'
-import type { TransferContext } from './context.js'
-import type { Receiver } from './receiver.js'
-import type { TransferGroup } from './transfer-group.js'
+import { hash32 } from '../ring/hash-ring.ts'
+import { within } from '../util/clock.ts'
+import { ANSWER_TIME } from '../util/patience.ts'
+import { retry } from '../util/retry.ts'
+import { singleFlight } from '../util/single-flight.ts'
+import { MAX_STANDSTILL } from '../util/time-windows.ts'
+import type { Ticket } from '../base/removal.ts'
+import type { TransferContext } from './context.ts'
+import type { Receiver } from './receiver.ts'
+import type { TransferGroup } from './transfer-group.ts'
 
 /** Milliseconds after a change of the ring within which the earlier sets are announced, unless a member is frozen. */
 const UNSETTLED_FOR = ANSWER_TIME + MAX_STANDSTILL

@@ -1,9 +1,9 @@
 // Remembers the recent rings of a group: after a change, values are still at their previous owners for a while.
 
-import { MAX_PAST_RINGS } from '../util/constants.js'
-import { LEASE, TAKE_OVER_WINDOW } from '../util/time-windows.js'
-import { HashRing, hash32 } from '../ring/hash-ring.js'
-import { placement } from '../ring/placement.js'
+import { MAX_PAST_RINGS } from '../util/constants.ts'
+import { LEASE, TAKE_OVER_WINDOW } from '../util/time-windows.ts'
+import { HashRing, hash32 } from '../ring/hash-ring.ts'
+import { placement } from '../ring/placement.ts'
 
 /** The most previous owners that are asked for one key; further back there is hardly ever anything. */
 const MAX_PREVIOUS_OWNERS = 2

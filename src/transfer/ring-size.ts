@@ -1,6 +1,6 @@
 // Remembers how many owners the ring has had lately, and so whether it lacks one.
 
-import type { Clock } from '../util/clock.js'
+import type { Clock } from '../util/clock.ts'
 
 /** Milliseconds for which an owner that has gone without a replacement is expected back. */
 const MISSED_FOR = 60_000

@@ -1,15 +1,15 @@
 // Sends a snapshot to another member, batch by batch. Every transfer goes through here: hand-over.ts and replication.ts
 // only select the values. receiver.ts is the other end.
 
-import { RETRY } from '../util/patience.js'
-import { retry } from '../util/retry.js'
-import { GroupNotFoundError } from '../base/errors.js'
-import { OFFER, type Offer, type Pull, type Pulled, type Receipt } from '../rpc/messages/transfer.js'
-import { randomId, untilFenceOpen, type TransferContext } from './context.js'
-import { DEFERRED } from './receiver.js'
-import type { Ticket } from '../base/removal.js'
-import type { PackedBatch, Snapshot } from '../memory/snapshot.js'
-import type { TransferGroup } from './transfer-group.js'
+import { RETRY } from '../util/patience.ts'
+import { retry } from '../util/retry.ts'
+import { GroupNotFoundError } from '../base/errors.ts'
+import { OFFER, type Offer, type Pull, type Pulled, type Receipt } from '../rpc/messages/transfer.ts'
+import { randomId, untilFenceOpen, type TransferContext } from './context.ts'
+import { DEFERRED } from './receiver.ts'
+import type { Ticket } from '../base/removal.ts'
+import type { PackedBatch, Snapshot } from '../memory/snapshot.ts'
+import type { TransferGroup } from './transfer-group.ts'
 
 /** Bytes of the batches that are on their way at once, and the least for each of them. */
 const WINDOW_BYTES = 1024 * 1024

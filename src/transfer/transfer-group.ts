@@ -1,18 +1,18 @@
 // A group as the transfer sees it: its recent rings, and which values wait where. It gives the values their new roles
 // when the ring changes.
 
-import { TAKE_OVER_WINDOW } from '../util/time-windows.js'
-import { hash32, type HashRing } from '../ring/hash-ring.js'
-import { placement } from '../ring/placement.js'
-import { FillPeriod } from './fill-period.js'
-import { RingHistory } from './ring-history.js'
-import { ValueSources } from './value-sources.js'
-import type { View } from '../cluster/view.js'
-import type { GroupParts } from '../group/peers.js'
-import type { Pulled } from '../rpc/messages/transfer.js'
-import type { Network } from '../rpc/network.js'
-import type { InquiryState } from '../memory/lease.js'
-import type { Clock } from '../util/clock.js'
+import { TAKE_OVER_WINDOW } from '../util/time-windows.ts'
+import { hash32, type HashRing } from '../ring/hash-ring.ts'
+import { placement } from '../ring/placement.ts'
+import { FillPeriod } from './fill-period.ts'
+import { RingHistory } from './ring-history.ts'
+import { ValueSources } from './value-sources.ts'
+import type { View } from '../cluster/view.ts'
+import type { GroupParts } from '../group/peers.ts'
+import type { Pulled } from '../rpc/messages/transfer.ts'
+import type { Network } from '../rpc/network.ts'
+import type { InquiryState } from '../memory/lease.ts'
+import type { Clock } from '../util/clock.ts'
 
 export interface GroupContext {
   readonly view: View

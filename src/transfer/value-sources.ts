@@ -1,7 +1,7 @@
 // Tracks the members that may still hold values whose keys this member has gained. While there are none, which is
 // nearly always, a load asks nobody.
 
-import { TAKE_OVER_WINDOW } from '../util/time-windows.js'
+import { TAKE_OVER_WINDOW } from '../util/time-windows.ts'
 
 /**
  * The members that may hold values for this member after one change of the ring. For each id: whether that member has

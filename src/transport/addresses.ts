@@ -6,8 +6,8 @@ import {
   CODE_DNS, CODE_DNS4, CODE_DNS6, CODE_DNSADDR, CODE_P2P, isMultiaddr, multiaddr, type Multiaddr
 } from '@multiformats/multiaddr'
 import { networkInterfaces, type NetworkInterfaceInfo } from 'node:os'
-import { messageOf, show } from '../base/errors.js'
-import { putLast } from '../util/limits.js'
+import { messageOf, show } from '../base/errors.ts'
+import { putLast } from '../util/limits.ts'
 
 const NAMES: ReadonlySet<number> = new Set([CODE_DNS, CODE_DNS4, CODE_DNS6, CODE_DNSADDR])
 

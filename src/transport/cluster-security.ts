@@ -1,14 +1,14 @@
 // Decides who may connect to a cluster's libp2p node: holders of its secret, and the peers of an allow list.
 
 import { noise, type NoiseComponents } from '@libp2p/noise'
-import { systemClock } from '../util/clock.js'
-import { DEFAULT_CLUSTER } from '../util/constants.js'
-import { LeanEncrypter, Gate } from './patches/index.js'
-import { noiseCrypto } from './noise-crypto.js'
-import { isPeerId, parsePeerId } from './addresses.js'
-import { nameOption, optionsObject, refuse } from '../base/validation.js'
-import { folderKeys, protectedEncrypters, secretsOption, stretch, type SecretKey } from './secret.js'
-import type { Secret } from '../base/types/groupcache.js'
+import { systemClock } from '../util/clock.ts'
+import { DEFAULT_CLUSTER } from '../util/constants.ts'
+import { LeanEncrypter, Gate } from './patches/index.ts'
+import { noiseCrypto } from './noise-crypto.ts'
+import { isPeerId, parsePeerId } from './addresses.ts'
+import { nameOption, optionsObject, refuse } from '../base/validation.ts'
+import { folderKeys, protectedEncrypters, secretsOption, stretch, type SecretKey } from './secret.ts'
+import type { Secret } from '../base/types/groupcache.ts'
 import type {
   ComponentLogger, ConnectionEncrypter, ConnectionGater, Metrics, PeerId, PrivateKey, Upgrader
 } from '@libp2p/interface'

@@ -3,7 +3,7 @@
 import { isPrivate } from '@libp2p/utils'
 import { BlockList } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { interfaceAddresses } from './addresses.js'
+import { interfaceAddresses } from './addresses.ts'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 /** NAT64, Teredo and 6to4. libp2p calls them private, but they stand for any IPv4 address of the Internet. */

@@ -2,7 +2,7 @@
 // honest peers send.
 
 import { gossipsub, type GossipSub, type GossipSubComponents } from '@libp2p/gossipsub'
-import { gossipsubSettings } from './gossipsub.js'
+import { gossipsubSettings } from './gossipsub.ts'
 
 /**
  * Limits on the contents of one gossipsub message; a message that exceeds them is dropped. A message usually has the

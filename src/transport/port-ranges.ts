@@ -1,8 +1,8 @@
 // Addresses with a range of ports, such as 0.0.0.0:4001-4016, which several workers of a machine can have in common.
 
-import { isPort, refuse } from '../base/validation.js'
-import { MAX_LISTED_ADDRESSES } from '../util/constants.js'
-import { parseAddress } from './addresses.js'
+import { isPort, refuse } from '../base/validation.ts'
+import { MAX_LISTED_ADDRESSES } from '../util/constants.ts'
+import { parseAddress } from './addresses.ts'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 /** A range of ports, alone or at the end of an address. */

@@ -2,8 +2,8 @@
 // that leaves, so the charts of the live page survive a deploy. The member that serves the page adds up the days of all
 // members.
 
-import { bufferOf } from '../util/bytes.js'
-import { NOTHING, type Rates } from './rates.js'
+import { bufferOf } from '../util/bytes.ts'
+import { NOTHING, type Rates } from './rates.ts'
 
 type Columns = ReadonlyArray<keyof Rates | undefined>
 

@@ -1,7 +1,7 @@
 // Distinguishes a group that has too little memory from a group that is merely full, as caches are. The former reloads
 // values that it has just evicted.
 
-import { hash32 } from '../ring/hash-ring.js'
+import { hash32 } from '../ring/hash-ring.ts'
 
 /** Slots for hashes of keys: 64 KiB, and only in a group that evicts values. */
 const SLOTS = 8_192

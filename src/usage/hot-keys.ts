@@ -1,7 +1,7 @@
 // Finds the keys that are asked for most: the Space-Saving algorithm (Metwally et al., 2005), with counts that decay,
 // so that keys which are no longer hot give way.
 
-import { detached } from '../util/strings.js'
+import { detached } from '../util/strings.ts'
 
 /** A key that is asked for often. */
 interface HotKey {

@@ -1,11 +1,11 @@
 // How the loads of a group went: how long they took, which were slowest, and why the last one failed.
 
-import { messageOf } from '../base/errors.js'
-import { truncated } from '../util/text.js'
-import { EvictedKeys } from './evicted-keys.js'
-import { LoadFlow } from './load-flow.js'
-import { SLOW_GET } from './waits.js'
-import type { LoadOutcome } from '../base/tracing.js'
+import { messageOf } from '../base/errors.ts'
+import { truncated } from '../util/text.ts'
+import { EvictedKeys } from './evicted-keys.ts'
+import { LoadFlow } from './load-flow.ts'
+import { SLOW_GET } from './waits.ts'
+import type { LoadOutcome } from '../base/tracing.ts'
 
 /** Milliseconds for which a slow load, a failure and a value that is too large are remembered. */
 const REMEMBERED_FOR = 10 * 60_000

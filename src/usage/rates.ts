@@ -1,8 +1,8 @@
 // Computes gets, hits and loads per second, and how long callers waited, from the totals at two moments. Works for one
 // member, or for several together.
 
-import { Waits } from './waits.js'
-import type { Figures, PastFigures } from './figures.js'
+import { Waits } from './waits.ts'
+import type { Figures, PastFigures } from './figures.ts'
 
 /** Rates per second, of all members together. */
 export interface Rates {

@@ -2,7 +2,7 @@
 // callers got over half a minute, so that one bad record, one slow second or a cache that is simply full does not count
 // as trouble.
 
-import type { GroupFigures } from './figures.js'
+import type { GroupFigures } from './figures.ts'
 
 /** The figures of one member, or the sums of several. */
 export type GroupFacts = Pick<

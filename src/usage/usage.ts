@@ -1,8 +1,8 @@
 // Measures the gets of a node's callers, for those who watch the cluster: which keys they ask for most, and how long
 // they wait. Only a sample of the keys is counted, and stands for the rest. See observability/node-figures.ts.
 
-import { HotKeys } from './hot-keys.js'
-import { Waits } from './waits.js'
+import { HotKeys } from './hot-keys.ts'
+import { Waits } from './waits.ts'
 
 /** The countdown's start while nobody watches: so large that hardly any get calls `look`. */
 const RESTING = 1_000_000_000

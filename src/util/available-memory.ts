@@ -2,8 +2,8 @@
 
 import { getHeapStatistics } from 'node:v8'
 import { resourceLimits } from 'node:worker_threads'
-import { containerMemory, machineMemory } from './system-facts.js'
-import { readSystemFile } from './system-file.js'
+import { containerMemory, machineMemory } from './system-facts.ts'
+import { readSystemFile } from './system-file.ts'
 
 /** Share of a cache's bytes that is on V8's heap when all of its values are in use. The rest is encoded, outside it. */
 const ON_HEAP = 1 / 2

@@ -7,8 +7,8 @@
 // It is never ahead of real time, so a wait on it also lasts at least as long in real time. Whatever has to end in time
 // for another member, such as a lease or the read fence, must use the real clock.
 
-import { TICK } from './patience.js'
-import type { Clock, Timer } from './clock.js'
+import { TICK } from './patience.ts'
+import type { Clock, Timer } from './clock.ts'
 
 /** The most milliseconds that count from one tick to the next. A healthy process's timers are a little late too. */
 const MAX_STEP = 1.25 * TICK

@@ -1,7 +1,7 @@
 // Compares two decoded values, and says where they differ without showing any of their data.
 
 import { isDeepStrictEqual } from 'node:util'
-import { shownName } from './shown-names.js'
+import { shownName } from './shown-names.ts'
 
 /**
  * The order of an object's properties does not count.

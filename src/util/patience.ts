@@ -3,7 +3,7 @@
 //
 // A wait that ends fails its request, or makes a get go elsewhere. It never ends a connection, and drops no value.
 
-import { LEASE, MAX_STANDSTILL } from './time-windows.js'
+import { LEASE, MAX_STANDSTILL } from './time-windows.ts'
 
 /** The resolution of the awake clock, and the shortest pause between two attempts to connect. */
 export const TICK = LEASE / 50

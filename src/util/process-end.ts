@@ -1,7 +1,7 @@
 // Listens for the end of the process, with one listener per event for any number of nodes. Node.js warns of a leak at
 // the eleventh listener, and a test suite may create a cache in each of its files.
 
-import { ofProcess } from './of-process.js'
+import { ofProcess } from './of-process.ts'
 
 type EndEvent = 'beforeExit' | 'exit'
 

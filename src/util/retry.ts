@@ -1,7 +1,7 @@
 // Retries with exponential back-off and jitter, for as long as the caller says.
 
-import { backoff, type Schedule } from './backoff.js'
-import { pause, type Clock } from './clock.js'
+import { backoff, type Schedule } from './backoff.ts'
+import { pause, type Clock } from './clock.ts'
 
 /**
  * Calls `attempt` until it resolves.

@@ -1,6 +1,6 @@
 // What the listeners for termination signals have in common.
 
-import { afterPromises } from './clock.js'
+import { afterPromises } from './clock.ts'
 
 export const SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT']
 

@@ -1,6 +1,6 @@
 // A set of timers that are cleared together, when their owner stops.
 
-import type { Clock, Timer } from './clock.js'
+import type { Clock, Timer } from './clock.ts'
 
 export class Timers {
   readonly #clock: Clock

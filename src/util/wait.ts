@@ -1,6 +1,6 @@
 // The one way to wait for a condition that no single event announces.
 
-import { pause, type Clock } from './clock.js'
+import { pause, type Clock } from './clock.ts'
 
 /** The most milliseconds between two checks. The first come sooner. */
 const MAX_INTERVAL = 20

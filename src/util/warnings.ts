@@ -1,8 +1,8 @@
 // Emits Node.js warnings: problems that an operator must see even without a log. docs/troubleshooting.md has a
 // section for each code, and `node --disable-warning=<code>` silences one.
 
-import { addTo } from './limits.js'
-import { escaped } from './text.js'
+import { addTo } from './limits.ts'
+import { escaped } from './text.ts'
 
 /** @param subject - the member or address that the warning is about, if it may be given for several */
 export type Warn = (code: string, message: string, subject?: string) => void

@@ -3,10 +3,10 @@
 import { expect } from 'chai'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
-import { HandshakeRefusedError, PeerUnreachableError, bootstrap } from '../../src/index.js'
-import { addressOf, startNode, stopNodes } from '../support/nodes.js'
-import { rejection } from '../support/thrown.js'
-import type { GroupcacheOptions, StandaloneGroupcache } from '../../src/index.js'
+import { HandshakeRefusedError, PeerUnreachableError, bootstrap } from '../../src/index.ts'
+import { addressOf, startNode, stopNodes } from '../support/nodes.ts'
+import { rejection } from '../support/thrown.ts'
+import type { GroupcacheOptions, StandaloneGroupcache } from '../../src/index.ts'
 import type { PeerId, PrivateKey } from '@libp2p/interface'
 
 describe('an allow list', () => {

@@ -2,10 +2,10 @@
 
 import { expect } from 'chai'
 import { connect } from 'node:net'
-import { DuplicateGroupError, ListenError, PeerUnreachableError, createGroupcache } from '../../src/index.js'
-import { stopClusters } from '../support/clusters.js'
-import { addressOf, keyOwnedBy, startManual, startNode, stopNodes } from '../support/nodes.js'
-import type { Group, StandaloneGroupcache } from '../../src/index.js'
+import { DuplicateGroupError, ListenError, PeerUnreachableError, createGroupcache } from '../../src/index.ts'
+import { stopClusters } from '../support/clusters.ts'
+import { addressOf, keyOwnedBy, startManual, startNode, stopNodes } from '../support/nodes.ts'
+import type { Group, StandaloneGroupcache } from '../../src/index.ts'
 
 const UNREACHABLE = '/ip4/127.0.0.1/tcp/1'
 

@@ -7,11 +7,11 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { expect } from 'chai'
 import { createLibp2p } from 'libp2p'
-import { bootstrap, gossipsubSettings, groupcache, host, pull } from '../../src/index.js'
-import { freePort } from '../../examples/free-ports.js'
-import { addressOf, startNode, stopNodes } from '../support/nodes.js'
-import { until } from '../support/until.js'
-import type { Groupcache } from '../../src/index.js'
+import { bootstrap, gossipsubSettings, groupcache, host, pull } from '../../src/index.ts'
+import { freePort } from '../../examples/free-ports.ts'
+import { addressOf, startNode, stopNodes } from '../support/nodes.ts'
+import { until } from '../support/until.ts'
+import type { Groupcache } from '../../src/index.ts'
 
 const READY = { members: 2, signal: undefined as AbortSignal | undefined }
 

@@ -2,11 +2,11 @@
 
 import { expect } from 'chai'
 import Keyv from 'keyv'
-import * as one from '../../src/index.js'
-import { KeyvGroupcache, wrap } from '../../src/integrations/keyv/index.js'
-import { createTestCluster } from '../../src/integrations/testing/index.js'
-import { settled } from '../support/fake-clock.js'
-import { until } from '../support/until.js'
+import * as one from '../../src/index.ts'
+import { KeyvGroupcache, wrap } from '../../src/integrations/keyv/index.ts'
+import { createTestCluster } from '../../src/integrations/testing/index.ts'
+import { settled } from '../support/fake-clock.ts'
+import { until } from '../support/until.ts'
 
 /** The built package is another copy than its source. */
 const DIST = new URL('../../dist/', import.meta.url)

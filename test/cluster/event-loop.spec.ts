@@ -1,8 +1,8 @@
 // Long work yields by the real clock, so these tests cannot run in virtual time.
 
 import { expect } from 'chai'
-import { MAX_BATCH_KEYS } from '../../src/util/constants.js'
-import { startNode, stopNodes } from '../support/nodes.js'
+import { MAX_BATCH_KEYS } from '../../src/util/constants.ts'
+import { startNode, stopNodes } from '../support/nodes.ts'
 
 const KEYS = Array.from({ length: 10_000 }, (_, i) => `k${i}`)
 

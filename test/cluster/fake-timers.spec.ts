@@ -2,9 +2,9 @@
 
 import { expect } from 'chai'
 import { mock } from 'node:test'
-import { createTestCluster } from '../../src/integrations/testing/index.js'
-import type { Group } from '../../src/index.js'
-import type { TestCluster } from '../../src/integrations/testing/index.js'
+import { createTestCluster } from '../../src/integrations/testing/index.ts'
+import type { Group } from '../../src/index.ts'
+import type { TestCluster } from '../../src/integrations/testing/index.ts'
 
 describe('while timers are faked,', () => {
   let cluster: TestCluster

@@ -2,8 +2,8 @@
 // handler.
 
 import { expect } from 'chai'
-import { keyOwnedBy, startCluster, stopNodes } from '../support/nodes.js'
-import { until } from '../support/until.js'
+import { keyOwnedBy, startCluster, stopNodes } from '../support/nodes.ts'
+import { until } from '../support/until.ts'
 import type { Connection, Stream } from '@libp2p/interface'
 
 interface Pinging { muxer: { ping: () => Promise<number> } }

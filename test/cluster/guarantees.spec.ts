@@ -1,10 +1,10 @@
 // The guarantees between real nodes, one test each: in manual mode, where the ring is to stay as it is, over loopback.
 
 import { expect } from 'chai'
-import { stopClusters, testNodes } from '../support/clusters.js'
-import { addressOf, keyOwnedBy, startManual, startNode, stopNodes } from '../support/nodes.js'
-import { until } from '../support/until.js'
-import type { Group, GroupOptions, StandaloneGroupcache } from '../../src/index.js'
+import { stopClusters, testNodes } from '../support/clusters.ts'
+import { addressOf, keyOwnedBy, startManual, startNode, stopNodes } from '../support/nodes.ts'
+import { until } from '../support/until.ts'
+import type { Group, GroupOptions, StandaloneGroupcache } from '../../src/index.ts'
 
 type Nodes = [StandaloneGroupcache, StandaloneGroupcache, StandaloneGroupcache]
 

@@ -1,11 +1,11 @@
 // Values on their way to new owners, between real nodes.
 
 import { expect } from 'chai'
-import { bootstrap } from '../../src/index.js'
-import { addressOf, startCluster, startNode, stopNodes } from '../support/nodes.js'
-import { until } from '../support/until.js'
-import { rejection } from '../support/thrown.js'
-import type { Group, GroupOptions, StandaloneGroupcache } from '../../src/index.js'
+import { bootstrap } from '../../src/index.ts'
+import { addressOf, startCluster, startNode, stopNodes } from '../support/nodes.ts'
+import { until } from '../support/until.ts'
+import { rejection } from '../support/thrown.ts'
+import type { Group, GroupOptions, StandaloneGroupcache } from '../../src/index.ts'
 
 const KEYS = Array.from({ length: 600 }, (_, i) => `key-${i}`)
 let loaded: string[] = []

@@ -3,11 +3,11 @@
 import { expect } from 'chai'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { bytes } from '../../src/index.js'
-import { stopClusters, testNodes } from '../support/clusters.js'
-import { keyOwnedBy } from '../support/nodes.js'
-import { until } from '../support/until.js'
-import type { Group, StandaloneGroupcache } from '../../src/index.js'
+import { bytes } from '../../src/index.ts'
+import { stopClusters, testNodes } from '../support/clusters.ts'
+import { keyOwnedBy } from '../support/nodes.ts'
+import { until } from '../support/until.ts'
+import type { Group, StandaloneGroupcache } from '../../src/index.ts'
 
 type Node = StandaloneGroupcache
 

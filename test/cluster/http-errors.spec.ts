@@ -2,9 +2,9 @@
 
 import { expect } from 'chai'
 import Fastify from 'fastify'
-import { createTestCluster } from '../../src/integrations/testing/index.js'
-import { rejection } from '../support/thrown.js'
-import type { Group, LoadError } from '../../src/index.js'
+import { createTestCluster } from '../../src/integrations/testing/index.ts'
+import { rejection } from '../support/thrown.ts'
+import type { Group, LoadError } from '../../src/index.ts'
 
 class NotFound extends Error {
   statusCode = 404

@@ -1,10 +1,10 @@
 // What a member may hold at another one, and what becomes of a stream that breaks the protocol: real nodes.
 
 import { expect } from 'chai'
-import { MAX_PEER_CONNECTIONS, MAX_PEER_STREAMS } from '../../src/util/constants.js'
-import { keyOwnedBy, startManual, startNode, stopNodes } from '../support/nodes.js'
-import { until } from '../support/until.js'
-import type { Group, StandaloneGroupcache } from '../../src/index.js'
+import { MAX_PEER_CONNECTIONS, MAX_PEER_STREAMS } from '../../src/util/constants.ts'
+import { keyOwnedBy, startManual, startNode, stopNodes } from '../support/nodes.ts'
+import { until } from '../support/until.ts'
+import type { Group, StandaloneGroupcache } from '../../src/index.ts'
 import type { Connection, Stream } from '@libp2p/interface'
 
 const RPC = '/groupcache/default/rpc/1.6.0'

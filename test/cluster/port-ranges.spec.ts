@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import { bootstrap, dns } from '../../src/index.js'
-import { startNode, stopNodes } from '../support/nodes.js'
-import { rejection } from '../support/thrown.js'
+import { bootstrap, dns } from '../../src/index.ts'
+import { startNode, stopNodes } from '../support/nodes.ts'
+import { rejection } from '../support/thrown.ts'
 
 /** Below the ports that the system assigns, and different for each test process. */
 const FIRST = 20_000 + 3 * (process.pid % 3_000)

@@ -2,9 +2,9 @@
 
 import { expect } from 'chai'
 import { setTimeout as wait } from 'node:timers/promises'
-import { bootstrap, createGroupcache, pull } from '../../src/index.js'
-import { rejection } from '../support/thrown.js'
-import type { Discovery, StandaloneGroupcache } from '../../src/index.js'
+import { bootstrap, createGroupcache, pull } from '../../src/index.ts'
+import { rejection } from '../support/thrown.ts'
+import type { Discovery, StandaloneGroupcache } from '../../src/index.ts'
 
 const SECRET = 'a secret that only one process has'
 

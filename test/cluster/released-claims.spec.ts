@@ -2,12 +2,12 @@
 
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
-import { bootstrap, bytes } from '../../src/index.js'
-import { keyOwnedBy, startNode, stopNodes } from '../support/nodes.js'
-import { hasReleased, importReleased } from '../support/released.js'
-import { rejection } from '../support/thrown.js'
-import { until } from '../support/until.js'
-import type { Group, StandaloneGroupcache } from '../../src/index.js'
+import { bootstrap, bytes } from '../../src/index.ts'
+import { keyOwnedBy, startNode, stopNodes } from '../support/nodes.ts'
+import { hasReleased, importReleased } from '../support/released.ts'
+import { rejection } from '../support/thrown.ts'
+import { until } from '../support/until.ts'
+import type { Group, StandaloneGroupcache } from '../../src/index.ts'
 
 describe('in a cluster with a member of the last release,', function () {
   this.timeout(300_000)

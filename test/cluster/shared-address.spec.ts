@@ -5,10 +5,10 @@ import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
-import { createGroupcache, pull } from '../../src/index.js'
-import { until } from '../support/until.js'
+import { createGroupcache, pull } from '../../src/index.ts'
+import { until } from '../support/until.ts'
 import type { AddressInfo, Server, Socket } from 'node:net'
-import type { StandaloneGroupcache } from '../../src/index.js'
+import type { StandaloneGroupcache } from '../../src/index.ts'
 
 describe('members behind one shared address', function () {
   this.timeout(120_000)

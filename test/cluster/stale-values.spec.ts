@@ -1,9 +1,9 @@
 // An application and its operator are told when a group lives on old values.
 
 import { expect } from 'chai'
-import { createTestCluster } from '../../src/integrations/testing/index.js'
-import { until } from '../support/until.js'
-import type { OldValues, StandaloneGroupcache } from '../../src/index.js'
+import { createTestCluster } from '../../src/integrations/testing/index.ts'
+import { until } from '../support/until.ts'
+import type { OldValues, StandaloneGroupcache } from '../../src/index.ts'
 
 describe('a group that serves stale values because its loads fail', () => {
   it('emits an event and a warning with the time and the cause, and again when it recovers', async () => {

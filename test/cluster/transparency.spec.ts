@@ -3,9 +3,9 @@
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
 import { fileURLToPath } from 'node:url'
-import { Child, endChildren } from '../support/child.js'
-import { SEED } from '../support/seeds.js'
-import type { Calls } from '../support/transparency-script.js'
+import { Child, endChildren } from '../support/child.ts'
+import { SEED } from '../support/seeds.ts'
+import type { Calls } from '../support/transparency-script.ts'
 
 const CALLS = 60
 

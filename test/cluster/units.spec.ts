@@ -2,11 +2,11 @@
 
 import { expect } from 'chai'
 import { networkInterfaces } from 'node:os'
-import { bootstrap, dns, host, mdns, pull } from '../../src/index.js'
-import { stopClusters, testCluster } from '../support/clusters.js'
-import { startNode, stopNodes } from '../support/nodes.js'
-import { rejection } from '../support/thrown.js'
-import type { StandaloneGroupcache } from '../../src/index.js'
+import { bootstrap, dns, host, mdns, pull } from '../../src/index.ts'
+import { stopClusters, testCluster } from '../support/clusters.ts'
+import { startNode, stopNodes } from '../support/nodes.ts'
+import { rejection } from '../support/thrown.ts'
+import type { StandaloneGroupcache } from '../../src/index.ts'
 
 const never = (): Promise<never> => new Promise(() => {})
 

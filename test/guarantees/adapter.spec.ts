@@ -2,10 +2,10 @@
 
 import { expect } from 'chai'
 import { runInThisContext } from 'node:vm'
-import { readDocument } from '../support/documents.js'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import type { Group } from '../../src/index.js'
+import { readDocument } from '../support/documents.ts'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import type { Group } from '../../src/index.ts'
 
 type Adapter = Record<'get' | 'set' | 'delete' | 'clear', (key?: string, value?: unknown) => Promise<unknown>>
 

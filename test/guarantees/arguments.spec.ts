@@ -2,13 +2,13 @@
 
 import { AbortError, InvalidParametersError } from '@libp2p/interface'
 import { expect } from 'chai'
-import { show } from '../../src/base/errors.js'
-import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { warningsOf } from '../support/warnings.js'
-import type { Group } from '../../src/index.js'
-import type { VirtualCluster } from '../support/virtual-cluster.js'
+import { show } from '../../src/base/errors.ts'
+import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { warningsOf } from '../support/warnings.ts'
+import type { Group } from '../../src/index.ts'
+import type { VirtualCluster } from '../support/virtual-cluster.ts'
 
 type Call = (group: Group<string>, key: never, options?: never) => Promise<unknown>
 

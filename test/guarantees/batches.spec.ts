@@ -1,10 +1,10 @@
 import { expect } from 'chai'
 import { getEventListeners } from 'node:events'
-import { CountingOrigin } from '../support/counting-origin.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { abortedAfter, duration, sleep } from '../support/virtual-time.js'
-import type { Group } from '../../src/index.js'
+import { CountingOrigin } from '../support/counting-origin.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { abortedAfter, duration, sleep } from '../support/virtual-time.ts'
+import type { Group } from '../../src/index.ts'
 
 const KEYS = Array.from({ length: 300 }, (_, i) => `product ${i}`)
 

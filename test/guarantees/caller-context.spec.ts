@@ -2,13 +2,13 @@
 
 import { expect } from 'chai'
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { ActiveContext } from '../support/active-context.js'
-import { memoizeAll } from '../support/memoized.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import { warningsOf } from '../support/warnings.js'
-import type { MemoizeOptions } from '../../src/index.js'
+import { ActiveContext } from '../support/active-context.ts'
+import { memoizeAll } from '../support/memoized.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import { warningsOf } from '../support/warnings.ts'
+import type { MemoizeOptions } from '../../src/index.ts'
 
 describe('the async context of a memoized function', () => {
   useVirtualTime()

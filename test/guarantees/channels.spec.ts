@@ -1,10 +1,10 @@
 import { expect } from 'chai'
 import { once } from 'node:events'
-import { json } from '../../src/index.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import type { InternalCache } from '../../src/integrations/internals.js'
+import { json } from '../../src/index.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import type { InternalCache } from '../../src/integrations/internals.ts'
 
 describe("an integration's request to a given member", () => {
   useVirtualTime()

@@ -1,12 +1,12 @@
 import { inspect } from 'node:util'
 import { expect } from 'chai'
-import { json } from '../../src/index.js'
-import { CountingOrigin } from '../support/counting-origin.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import type { Claim, Group } from '../../src/index.js'
-import type { TestGroupOptions } from '../support/virtual-cluster.js'
+import { json } from '../../src/index.ts'
+import { CountingOrigin } from '../support/counting-origin.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import type { Claim, Group } from '../../src/index.ts'
+import type { TestGroupOptions } from '../support/virtual-cluster.ts'
 
 const fail = (): never => { throw new Error('no luck') }
 

@@ -1,8 +1,8 @@
 // `cache.clear()` empties every group of the cluster.
 
 import { expect } from 'chai'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
 
 describe('cache.clear()', () => {
   useVirtualTime()

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import assert from 'node:assert/strict'
-import { bytes, json, type Codec, type Group } from '../../src/index.js'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { bytes, json, type Codec, type Group } from '../../src/index.ts'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
 
 describe('a reader', () => {
   useVirtualTime()

@@ -1,9 +1,9 @@
 // The ttl of values that a process without the loader writes.
 
 import { expect } from 'chai'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import type { Group } from '../../src/index.js'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import type { Group } from '../../src/index.ts'
 
 const TTL = 1_000
 

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { GroupcacheService } from '../../src/api/groupcache-service.js'
-import { MAX_STANDSTILL } from '../../src/util/time-windows.js'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { duration, sleep } from '../support/virtual-time.js'
+import { GroupcacheService } from '../../src/api/groupcache-service.ts'
+import { MAX_STANDSTILL } from '../../src/util/time-windows.ts'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { duration, sleep } from '../support/virtual-time.ts'
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `k${i}`)
 

@@ -1,12 +1,12 @@
 // A write of a value does the same to the values that were built from it.
 
 import { expect } from 'chai'
-import { ROW_TAGS, Table, memoizeAll } from '../support/memoized.js'
-import { rejection } from '../support/thrown.js'
-import { startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import { warningsOf } from '../support/warnings.js'
-import type { Group, GroupOptions, Memoized } from '../../src/index.js'
+import { ROW_TAGS, Table, memoizeAll } from '../support/memoized.ts'
+import { rejection } from '../support/thrown.ts'
+import { startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import { warningsOf } from '../support/warnings.ts'
+import type { Group, GroupOptions, Memoized } from '../../src/index.ts'
 
 type Name = 'a' | 'b' | 'c'
 type Make = (id: string, member: Name) => Promise<unknown>

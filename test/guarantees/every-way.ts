@@ -1,13 +1,13 @@
 // One table of guarantees for every way to make a value, with and without steady removals of other tags.
 
 import { expect } from 'chai'
-import { ActiveContext } from '../support/active-context.js'
-import { leftovers } from '../support/leftovers.js'
-import { rejection } from '../support/thrown.js'
-import { useVirtualTime, type MemberOptions } from '../support/virtual-cluster.js'
-import { abortedAfter, duration, sleep } from '../support/virtual-time.js'
-import { CALLERS, Fleet, TAG, WAYS, type Way, type WayOptions } from '../support/ways.js'
-import type { Group } from '../../src/index.js'
+import { ActiveContext } from '../support/active-context.ts'
+import { leftovers } from '../support/leftovers.ts'
+import { rejection } from '../support/thrown.ts'
+import { useVirtualTime, type MemberOptions } from '../support/virtual-cluster.ts'
+import { abortedAfter, duration, sleep } from '../support/virtual-time.ts'
+import { CALLERS, Fleet, TAG, WAYS, type Way, type WayOptions } from '../support/ways.ts'
+import type { Group } from '../../src/index.ts'
 
 interface Guarantee {
   options?: WayOptions

@@ -1,12 +1,12 @@
 // What a full cache keeps, and that readers never see its memory being reused.
 
 import { expect } from 'chai'
-import { bytes } from '../../src/index.js'
-import { thrownBy } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import type { Group } from '../../src/index.js'
-import type { TestGroupOptions } from '../support/virtual-cluster.js'
+import { bytes } from '../../src/index.ts'
+import { thrownBy } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import type { Group } from '../../src/index.ts'
+import type { TestGroupOptions } from '../support/virtual-cluster.ts'
 
 /** Keys of equal length, so that all entries have the same size. */
 const keys = (count: number, from: number): string[] =>

@@ -1,9 +1,9 @@
 // What becomes of the memory of values that can no longer be served.
 
 import { expect } from 'chai'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import type { Group, LoadContext } from '../../src/index.js'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import type { Group, LoadContext } from '../../src/index.ts'
 
 /** Milliseconds after which a value that cannot be served is gone. */
 const FREED_AFTER = 6_100

@@ -1,15 +1,15 @@
 // How long values, local copies, stale values and failures are served.
 
 import { expect } from 'chai'
-import { LEASE } from '../../src/util/time-windows.js'
-import { show } from '../../src/base/errors.js'
-import { LoadError } from '../../src/index.js'
-import { CountingOrigin } from '../support/counting-origin.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import type { Group, LoadContext } from '../../src/index.js'
-import type { TestGroupOptions, VirtualCluster } from '../support/virtual-cluster.js'
+import { LEASE } from '../../src/util/time-windows.ts'
+import { show } from '../../src/base/errors.ts'
+import { LoadError } from '../../src/index.ts'
+import { CountingOrigin } from '../support/counting-origin.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import type { Group, LoadContext } from '../../src/index.ts'
+import type { TestGroupOptions, VirtualCluster } from '../support/virtual-cluster.ts'
 
 describe('expiry:', () => {
   useVirtualTime()

@@ -3,11 +3,11 @@
 import { expect } from 'chai'
 import {
   Database, STALE_IF_ERROR, STALE_WHILE_REVALIDATE, keysOf, randomOf, traffic
-} from '../support/failing-source.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { abortedAfter, duration, eventually, sleep } from '../support/virtual-time.js'
-import type { Group, GroupOptions } from '../../src/index.js'
+} from '../support/failing-source.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { abortedAfter, duration, eventually, sleep } from '../support/virtual-time.ts'
+import type { Group, GroupOptions } from '../../src/index.ts'
 
 describe('a source that is down', () => {
   useVirtualTime()

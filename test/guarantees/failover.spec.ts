@@ -1,13 +1,13 @@
 // A get is answered although members are dead, silent, without the group, or disagree about the ring.
 
 import { expect } from 'chai'
-import { MAX_ASKED } from '../../src/util/constants.js'
-import { LEASE, MAX_STANDSTILL, FALLBACK_TTL } from '../../src/util/time-windows.js'
-import { GroupNotFoundError, LoadError, PeerUnreachableError } from '../../src/index.js'
-import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.js'
-import { rejection } from '../support/thrown.js'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { abortedAfter, duration, eventually, sleep } from '../support/virtual-time.js'
+import { MAX_ASKED } from '../../src/util/constants.ts'
+import { LEASE, MAX_STANDSTILL, FALLBACK_TTL } from '../../src/util/time-windows.ts'
+import { GroupNotFoundError, LoadError, PeerUnreachableError } from '../../src/index.ts'
+import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.ts'
+import { rejection } from '../support/thrown.ts'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { abortedAfter, duration, eventually, sleep } from '../support/virtual-time.ts'
 
 /** Members that are killed or cut off stay on the ring. */
 const MANUAL = { membership: 'manual' } as const

@@ -3,11 +3,11 @@
 import { prometheusMetrics } from '@libp2p/prometheus-metrics'
 import { expect } from 'chai'
 import { Registry } from 'prom-client'
-import { HandshakeRefusedError, bootstrap, pull, type Discovery, type DiscoveryContext } from '../../src/index.js'
-import { rejection } from '../support/thrown.js'
-import { startCluster, useVirtualTime, type MemberOptions } from '../support/virtual-cluster.js'
-import { duration, isPending, sleep } from '../support/virtual-time.js'
-import { warningsOf } from '../support/warnings.js'
+import { HandshakeRefusedError, bootstrap, pull, type Discovery, type DiscoveryContext } from '../../src/index.ts'
+import { rejection } from '../support/thrown.ts'
+import { startCluster, useVirtualTime, type MemberOptions } from '../support/virtual-cluster.ts'
+import { duration, isPending, sleep } from '../support/virtual-time.ts'
+import { warningsOf } from '../support/warnings.ts'
 
 /** A discovery source that keeps the search open until the test ends it. */
 function slowSource (): { discovery: Discovery[], context: () => DiscoveryContext } & PromiseWithResolvers<void> {

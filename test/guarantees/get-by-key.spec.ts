@@ -1,8 +1,8 @@
 // A get by key runs a memoized function without a `this`. That must never change what a real call returns.
 
 import { expect } from 'chai'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
 
 class Service {
   readonly role: string = 'admin'

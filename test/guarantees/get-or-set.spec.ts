@@ -1,9 +1,9 @@
 import { expect } from 'chai'
-import { LoadError } from '../../src/index.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { duration, isPending, sleep } from '../support/virtual-time.js'
-import type { Claim } from '../../src/index.js'
+import { LoadError } from '../../src/index.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { duration, isPending, sleep } from '../support/virtual-time.ts'
+import type { Claim } from '../../src/index.ts'
 
 describe('getOrSet', () => {
   useVirtualTime()

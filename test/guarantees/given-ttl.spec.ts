@@ -1,11 +1,11 @@
 // The ttl that a caller passes to a set means what it says, through a group, Keyv and unstorage.
 
 import { expect } from 'chai'
-import { KeyvGroupcache } from '../../src/integrations/keyv/index.js'
-import groupcacheDriver from '../../src/integrations/unstorage/index.js'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import type { Claim, Group, Groupcache } from '../../src/index.js'
+import { KeyvGroupcache } from '../../src/integrations/keyv/index.ts'
+import groupcacheDriver from '../../src/integrations/unstorage/index.ts'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import type { Claim, Group, Groupcache } from '../../src/index.ts'
 
 interface Store {
   get (key: string): Promise<unknown>

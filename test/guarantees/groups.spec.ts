@@ -1,10 +1,10 @@
 import { expect } from 'chai'
 import { randomBytes } from 'node:crypto'
-import { DuplicateGroupError, bytes, json } from '../../src/index.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import { warningsOf } from '../support/warnings.js'
+import { DuplicateGroupError, bytes, json } from '../../src/index.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import { warningsOf } from '../support/warnings.ts'
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `k${i}`)
 

@@ -1,16 +1,16 @@
 // When the ring changes, values move to their new owners instead of being loaded again, and nothing removed comes back.
 
 import { expect } from 'chai'
-import { HAND_OVER_DELAY } from '../../src/util/constants.js'
-import { ANSWER_TIME } from '../../src/util/patience.js'
-import { LEASE, MISSED_MARGIN, TAKE_OVER_WINDOW } from '../../src/util/time-windows.js'
-import { json, messagePack } from '../../src/index.js'
-import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.js'
-import { rejection } from '../support/thrown.js'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { abortedAfter, duration, eventually, sleep } from '../support/virtual-time.js'
-import type { Group, HandOverProgress } from '../../src/index.js'
-import type { TestGroupOptions, VirtualCluster } from '../support/virtual-cluster.js'
+import { HAND_OVER_DELAY } from '../../src/util/constants.ts'
+import { ANSWER_TIME } from '../../src/util/patience.ts'
+import { LEASE, MISSED_MARGIN, TAKE_OVER_WINDOW } from '../../src/util/time-windows.ts'
+import { json, messagePack } from '../../src/index.ts'
+import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.ts'
+import { rejection } from '../support/thrown.ts'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { abortedAfter, duration, eventually, sleep } from '../support/virtual-time.ts'
+import type { Group, HandOverProgress } from '../../src/index.ts'
+import type { TestGroupOptions, VirtualCluster } from '../support/virtual-cluster.ts'
 
 const MANUAL = { membership: 'manual' } as const
 

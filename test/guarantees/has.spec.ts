@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
 
 describe('has()', () => {
   useVirtualTime()

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
-import { eventually, sleep } from '../support/virtual-time.js'
+import { startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.ts'
+import { eventually, sleep } from '../support/virtual-time.ts'
 
 /** Holds back all that these members send and receive. @returns a function that ends the stall */
 function stall<Name extends string> (cluster: VirtualCluster<Name>, ...names: Name[]): () => void {

@@ -2,13 +2,13 @@
 
 import { expect } from 'chai'
 import { AsyncResource } from 'node:async_hooks'
-import { ROW_TAGS, memoizeAll } from '../support/memoized.js'
-import { createBatcher, createQueue } from '../support/shared-work.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import { warningsOf } from '../support/warnings.js'
-import type { GroupOptions, LoadContext } from '../../src/index.js'
+import { ROW_TAGS, memoizeAll } from '../support/memoized.ts'
+import { createBatcher, createQueue } from '../support/shared-work.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import { warningsOf } from '../support/warnings.ts'
+import type { GroupOptions, LoadContext } from '../../src/index.ts'
 
 type Name = 'a' | 'b' | 'c'
 type Read = (id: string, member: Name) => Promise<unknown>

@@ -1,13 +1,13 @@
 // When a removal or a set has resolved, no member answers with a value whose load began before it.
 
 import { expect } from 'chai'
-import { INVALIDATION_TIMEOUT, LEASE } from '../../src/util/time-windows.js'
-import { InvalidationIncompleteError, LoadError, OwnerUnreachableError, PeerUnreachableError } from '../../src/index.js'
-import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { duration, isPending, sleep } from '../support/virtual-time.js'
-import type { Group } from '../../src/index.js'
+import { INVALIDATION_TIMEOUT, LEASE } from '../../src/util/time-windows.ts'
+import { InvalidationIncompleteError, LoadError, OwnerUnreachableError, PeerUnreachableError } from '../../src/index.ts'
+import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { duration, isPending, sleep } from '../support/virtual-time.ts'
+import type { Group } from '../../src/index.ts'
 
 const MANUAL = { membership: 'manual' } as const
 

@@ -1,10 +1,10 @@
 // `group.keys()` lists every key, or rejects.
 
 import { expect } from 'chai'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { eventually, sleep } from '../support/virtual-time.js'
-import type { Group } from '../../src/index.js'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { eventually, sleep } from '../support/virtual-time.ts'
+import type { Group } from '../../src/index.ts'
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `k${i}`)
 

@@ -4,12 +4,12 @@ import { expect } from 'chai'
 import { Keyv } from 'keyv'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { randomUUID } from 'node:crypto'
-import { KeyvGroupcache, wrap } from '../../src/integrations/keyv/index.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { duration, sleep } from '../support/virtual-time.js'
-import { warningsOf } from '../support/warnings.js'
-import type { Groupcache } from '../../src/index.js'
+import { KeyvGroupcache, wrap } from '../../src/integrations/keyv/index.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { duration, sleep } from '../support/virtual-time.ts'
+import { warningsOf } from '../support/warnings.ts'
+import type { Groupcache } from '../../src/index.ts'
 
 type Make = () => Promise<string>
 type Call = (make: Make, signal?: AbortSignal) => Promise<string>

@@ -3,10 +3,10 @@
 import { expect } from 'chai'
 import assert from 'node:assert/strict'
 import { runInThisContext } from 'node:vm'
-import { json, messagePack, type Memoized } from '../../src/index.js'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import { warningsOf } from '../support/warnings.js'
+import { json, messagePack, type Memoized } from '../../src/index.ts'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import { warningsOf } from '../support/warnings.ts'
 
 interface Account { failures: number, joined: Date, readonly isLocked: boolean }
 type AccountClass = new () => Account

@@ -1,14 +1,14 @@
 // The limits on loads, waiting callers and memory hold, and what exceeds them fails fast.
 
 import { expect } from 'chai'
-import { MAX_LOAD_WAIT } from '../../src/util/constants.js'
-import { OverloadedError, bytes } from '../../src/index.js'
-import { CountingOrigin } from '../support/counting-origin.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { duration, sleep } from '../support/virtual-time.js'
-import type { Group } from '../../src/index.js'
-import type { TestGroupOptions } from '../support/virtual-cluster.js'
+import { MAX_LOAD_WAIT } from '../../src/util/constants.ts'
+import { OverloadedError, bytes } from '../../src/index.ts'
+import { CountingOrigin } from '../support/counting-origin.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { duration, sleep } from '../support/virtual-time.ts'
+import type { Group } from '../../src/index.ts'
+import type { TestGroupOptions } from '../support/virtual-cluster.ts'
 
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => `${i}`)
 

@@ -1,9 +1,9 @@
 // What is particular to `loadAt: 'caller'`. every-way.spec.ts has the guarantees that it shares with the other ways.
 
 import { expect } from 'chai'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
-import { duration, sleep } from '../support/virtual-time.js'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.ts'
+import { duration, sleep } from '../support/virtual-time.ts'
 
 const KEYS = Array.from({ length: 24 }, (_, i) => `k${i}`)
 

@@ -1,9 +1,9 @@
 import { expect } from 'chai'
-import { WAITS } from '../../src/rpc/messages/read.js'
-import { countRequests } from '../support/sim/requests.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import type { Group } from '../../src/index.js'
+import { WAITS } from '../../src/rpc/messages/read.ts'
+import { countRequests } from '../support/sim/requests.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import type { Group } from '../../src/index.ts'
 
 describe('loaders that wait for each other', () => {
   useVirtualTime()

@@ -1,13 +1,13 @@
 // What callers see when a loader throws or hangs.
 
 import { expect } from 'chai'
-import { FALLBACK_TTL } from '../../src/util/time-windows.js'
-import { LoadError } from '../../src/index.js'
-import { CountingOrigin } from '../support/counting-origin.js'
-import { ODD_THROWS, rejection } from '../support/thrown.js'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { duration, sleep } from '../support/virtual-time.js'
-import type { VirtualCluster } from '../support/virtual-cluster.js'
+import { FALLBACK_TTL } from '../../src/util/time-windows.ts'
+import { LoadError } from '../../src/index.ts'
+import { CountingOrigin } from '../support/counting-origin.ts'
+import { ODD_THROWS, rejection } from '../support/thrown.ts'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { duration, sleep } from '../support/virtual-time.ts'
+import type { VirtualCluster } from '../support/virtual-cluster.ts'
 
 describe('a loader', () => {
   useVirtualTime()

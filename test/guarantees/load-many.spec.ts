@@ -1,10 +1,10 @@
 // Which keys share a call of loadMany, and why one of them cannot fail the others.
 
 import { expect } from 'chai'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { duration, sleep } from '../support/virtual-time.js'
-import { warningsOf } from '../support/warnings.js'
-import type { Group } from '../../src/index.js'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { duration, sleep } from '../support/virtual-time.ts'
+import { warningsOf } from '../support/warnings.ts'
+import type { Group } from '../../src/index.ts'
 
 const idsOf = (count: number, from = 100): string[] => Array.from({ length: count }, (_, i) => String(from + i))
 

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { CountingOrigin } from '../support/counting-origin.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { abortedAfter, duration, eventually, sleep } from '../support/virtual-time.js'
+import { CountingOrigin } from '../support/counting-origin.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { abortedAfter, duration, eventually, sleep } from '../support/virtual-time.ts'
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `k${i}`)
 

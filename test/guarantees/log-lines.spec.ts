@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { command } from '../support/cli.js'
-import { rejection } from '../support/thrown.js'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
+import { command } from '../support/cli.ts'
+import { rejection } from '../support/thrown.ts'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
 
 describe('the warning about a failing loader', () => {
   useVirtualTime()

@@ -3,11 +3,11 @@
 import { InvalidParametersError } from '@libp2p/interface'
 import { expect } from 'chai'
 import { Keyv } from 'keyv'
-import { KeyvGroupcache } from '../../src/integrations/keyv/index.js'
-import groupcacheDriver from '../../src/integrations/unstorage/index.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
+import { KeyvGroupcache } from '../../src/integrations/keyv/index.ts'
+import groupcacheDriver from '../../src/integrations/unstorage/index.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
 
 const [ONE, TWO] = ['1', '2'].map(end => `sql:${'é'.repeat(40_000)}${end}`) as [string, string]
 

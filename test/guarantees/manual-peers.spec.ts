@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import { rejection } from '../support/thrown.js'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import type { VirtualCluster } from '../support/virtual-cluster.js'
+import { rejection } from '../support/thrown.ts'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import type { VirtualCluster } from '../support/virtual-cluster.ts'
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `k${i}`)
 

@@ -1,11 +1,11 @@
 // How many tags a value may have, and what they may contain.
 
 import { expect } from 'chai'
-import { memoizeAll } from '../support/memoized.js'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import { warningsOf } from '../support/warnings.js'
-import type { Claim, Group, GroupOptions } from '../../src/index.js'
+import { memoizeAll } from '../support/memoized.ts'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import { warningsOf } from '../support/warnings.ts'
+import type { Claim, Group, GroupOptions } from '../../src/index.ts'
 
 type Numbers = Group<number, undefined>
 

@@ -1,12 +1,12 @@
 // With `maxWriteWait`, a caller waits only so long for a write, which then goes on in the background.
 
 import { expect } from 'chai'
-import { createGroupcache } from '../../src/index.js'
-import { INVALIDATION_TIMEOUT } from '../../src/util/time-windows.js'
-import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.js'
-import { rejection } from '../support/thrown.js'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { duration, eventually, isPending, sleep } from '../support/virtual-time.js'
+import { createGroupcache } from '../../src/index.ts'
+import { INVALIDATION_TIMEOUT } from '../../src/util/time-windows.ts'
+import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.ts'
+import { rejection } from '../support/thrown.ts'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { duration, eventually, isPending, sleep } from '../support/virtual-time.ts'
 
 const MAX_WAIT = 50
 const OPTIONS = { membership: 'manual', maxWriteWait: MAX_WAIT } as const

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { PeerUnreachableError } from '../../src/index.js'
-import { rejection } from '../support/thrown.js'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { duration, sleep } from '../support/virtual-time.js'
+import { PeerUnreachableError } from '../../src/index.ts'
+import { rejection } from '../support/thrown.ts'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { duration, sleep } from '../support/virtual-time.ts'
 
 describe('members', () => {
   useVirtualTime()

@@ -4,10 +4,10 @@ import { ObjectId } from 'bson'
 import { expect } from 'chai'
 import { Decimal } from 'decimal.js'
 import { randomUUID } from 'node:crypto'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { warningsOf } from '../support/warnings.js'
-import type { MemoizeOptions, Memoized } from '../../src/index.js'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { warningsOf } from '../support/warnings.ts'
+import type { MemoizeOptions, Memoized } from '../../src/index.ts'
 
 type Counter = Memoized<unknown[], number>
 

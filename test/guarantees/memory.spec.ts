@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
 
 const MAX_BYTES = 4 * 1024 * 1024
 

@@ -3,9 +3,9 @@
 import { prometheusMetrics } from '@libp2p/prometheus-metrics'
 import { expect } from 'chai'
 import { Registry } from 'prom-client'
-import { rejection } from '../support/thrown.js'
-import { startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
+import { rejection } from '../support/thrown.ts'
+import { startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
 
 describe('the metrics', () => {
   useVirtualTime()

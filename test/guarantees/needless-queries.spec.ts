@@ -4,11 +4,11 @@
 import { expect } from 'chai'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { ROW_WAYS, Visit, type RowWay } from '../support/bystander.js'
-import { SEED } from '../support/seeds.js'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import { warningsOf } from '../support/warnings.js'
+import { ROW_WAYS, Visit, type RowWay } from '../support/bystander.ts'
+import { SEED } from '../support/seeds.ts'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import { warningsOf } from '../support/warnings.ts'
 
 describe('no query runs without a reason, whatever other requests do:', () => {
   useVirtualTime()

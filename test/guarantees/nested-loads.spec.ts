@@ -1,9 +1,9 @@
 // `maxConcurrentLoads` holds for loaders that get other keys, and does not deadlock them.
 
 import { expect } from 'chai'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { duration, sleep } from '../support/virtual-time.js'
-import type { Group } from '../../src/index.js'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { duration, sleep } from '../support/virtual-time.ts'
+import type { Group } from '../../src/index.ts'
 
 const IDS = Array.from({ length: 12 }, (_, i) => `${i}`)
 

@@ -2,11 +2,11 @@
 
 import { NotStartedError } from '@libp2p/interface'
 import { expect } from 'chai'
-import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { abortedAfter, duration, sleep } from '../support/virtual-time.js'
-import type { Located } from '../../src/index.js'
+import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { abortedAfter, duration, sleep } from '../support/virtual-time.ts'
+import type { Located } from '../../src/index.ts'
 
 describe('one load for the cluster:', () => {
   useVirtualTime()

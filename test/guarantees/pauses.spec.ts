@@ -1,12 +1,12 @@
 // A process that was paused may have missed removals, so it resyncs with the others before it answers from memory.
 
 import { expect } from 'chai'
-import { CATCH_UP_TIMEOUT, LEASE, MAX_STANDSTILL } from '../../src/util/time-windows.js'
-import { LoadError } from '../../src/index.js'
-import { CountingOrigin } from '../support/counting-origin.js'
-import { rejection } from '../support/thrown.js'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { duration, eventually, isPending, sleep } from '../support/virtual-time.js'
+import { CATCH_UP_TIMEOUT, LEASE, MAX_STANDSTILL } from '../../src/util/time-windows.ts'
+import { LoadError } from '../../src/index.ts'
+import { CountingOrigin } from '../support/counting-origin.ts'
+import { rejection } from '../support/thrown.ts'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { duration, eventually, isPending, sleep } from '../support/virtual-time.ts'
 
 const MANUAL = { membership: 'manual' } as const
 

@@ -2,12 +2,12 @@
 
 import { expect } from 'chai'
 import { inspect } from 'node:util'
-import { bytes } from '../../src/index.js'
-import { rejection } from '../support/thrown.js'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import type { Group, LoadError } from '../../src/index.js'
-import type { InternalCache } from '../../src/integrations/internals.js'
+import { bytes } from '../../src/index.ts'
+import { rejection } from '../support/thrown.ts'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import type { Group, LoadError } from '../../src/index.ts'
+import type { InternalCache } from '../../src/integrations/internals.ts'
 
 describe('a key', () => {
   useVirtualTime()

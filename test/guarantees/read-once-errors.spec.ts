@@ -3,9 +3,9 @@
 import { expect } from 'chai'
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { duration, sleep } from '../support/virtual-time.js'
-import type { MemoizeOptions } from '../../src/index.js'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { duration, sleep } from '../support/virtual-time.ts'
+import type { MemoizeOptions } from '../../src/index.ts'
 
 const QUERY_TIME = 100
 

@@ -1,9 +1,9 @@
 import { prometheusMetrics } from '@libp2p/prometheus-metrics'
 import { expect } from 'chai'
 import { Registry } from 'prom-client'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { duration } from '../support/virtual-time.js'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { duration } from '../support/virtual-time.ts'
 
 describe('removals of one tick', () => {
   useVirtualTime()

@@ -2,12 +2,12 @@ import { expect } from 'chai'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { LEASE } from '../../src/util/time-windows.js'
-import { countRequests } from '../support/sim/requests.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { eventually, sleep } from '../support/virtual-time.js'
-import type { GroupOptions } from '../../src/index.js'
+import { LEASE } from '../../src/util/time-windows.ts'
+import { countRequests } from '../support/sim/requests.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { eventually, sleep } from '../support/virtual-time.ts'
+import type { GroupOptions } from '../../src/index.ts'
 
 describe('cache.removeByTag', () => {
   useVirtualTime()

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { eventually, sleep } from '../support/virtual-time.js'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { eventually, sleep } from '../support/virtual-time.ts'
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `k${i}`)
 

@@ -1,10 +1,10 @@
 // A slow member, or a slow machine, costs time and nothing else: connections, streams and values stay.
 
 import { expect } from 'chai'
-import { LEASE } from '../../src/util/time-windows.js'
-import { CountingOrigin } from '../support/counting-origin.js'
-import { startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
-import { duration, eventually, sleep } from '../support/virtual-time.js'
+import { LEASE } from '../../src/util/time-windows.ts'
+import { CountingOrigin } from '../support/counting-origin.ts'
+import { startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.ts'
+import { duration, eventually, sleep } from '../support/virtual-time.ts'
 
 const MANUAL = { membership: 'manual' } as const
 

@@ -1,9 +1,9 @@
 // Each spelling of a memoized call has a result of its own, and a write to one of them reaches all.
 
 import { expect } from 'chai'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import type { Group, MemoizeOptions, Memoized } from '../../src/index.js'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import type { Group, MemoizeOptions, Memoized } from '../../src/index.ts'
 
 type Query = Memoized<unknown[], number>
 

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { seeded } from '../support/seeds.js'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import type { Group, GroupStats } from '../../src/index.js'
+import { seeded } from '../support/seeds.ts'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import type { Group, GroupStats } from '../../src/index.ts'
 
 describe('the stats of a group', () => {
   useVirtualTime()

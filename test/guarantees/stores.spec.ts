@@ -1,11 +1,11 @@
 import { expect } from 'chai'
-import { json } from '../../src/index.js'
-import { rejection } from '../support/thrown.js'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { eventually, sleep } from '../support/virtual-time.js'
-import { warningsOf } from '../support/warnings.js'
-import type { Group, LoadContext } from '../../src/index.js'
-import type { MemberOptions, VirtualCluster } from '../support/virtual-cluster.js'
+import { json } from '../../src/index.ts'
+import { rejection } from '../support/thrown.ts'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { eventually, sleep } from '../support/virtual-time.ts'
+import { warningsOf } from '../support/warnings.ts'
+import type { Group, LoadContext } from '../../src/index.ts'
+import type { MemberOptions, VirtualCluster } from '../support/virtual-cluster.ts'
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `k${i}`)
 

@@ -1,14 +1,14 @@
 // removeByTag removes exactly the values that have the tag. invalidation.spec.ts has what all removals share.
 
 import { expect } from 'chai'
-import { show } from '../../src/base/errors.js'
-import { LoadError } from '../../src/index.js'
-import { CountingOrigin } from '../support/counting-origin.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import type { Group } from '../../src/index.js'
-import type { VirtualCluster } from '../support/virtual-cluster.js'
+import { show } from '../../src/base/errors.ts'
+import { LoadError } from '../../src/index.ts'
+import { CountingOrigin } from '../support/counting-origin.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import type { Group } from '../../src/index.ts'
+import type { VirtualCluster } from '../support/virtual-cluster.ts'
 
 describe('removeByTag', () => {
   useVirtualTime()

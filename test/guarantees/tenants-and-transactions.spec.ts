@@ -2,11 +2,11 @@
 
 import { expect } from 'chai'
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
-import { codeBlocks, readDocument } from '../support/documents.js'
-import { Table } from '../support/memoized.js'
-import { createQueue } from '../support/shared-work.js'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
+import { codeBlocks, readDocument } from '../support/documents.ts'
+import { Table } from '../support/memoized.ts'
+import { createQueue } from '../support/shared-work.ts'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
 
 const AsyncFunction = (async () => {}).constructor as new (...source: string[]) => (...args: unknown[]) => Promise<void>
 

@@ -2,13 +2,13 @@
 
 import { trace } from '@opentelemetry/api'
 import { expect } from 'chai'
-import { Cancellation } from '../../src/util/cancellation.js'
-import { startAskingEnd } from '../support/asking-end.js'
-import { getOn } from '../support/get-on.js'
-import { Spans, type SpanRecord } from '../support/spans.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
+import { Cancellation } from '../../src/util/cancellation.ts'
+import { startAskingEnd } from '../support/asking-end.ts'
+import { getOn } from '../support/get-on.ts'
+import { Spans, type SpanRecord } from '../support/spans.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
 
 describe('traces', () => {
   useVirtualTime()

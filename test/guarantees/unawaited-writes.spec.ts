@@ -2,12 +2,12 @@
 
 import { expect } from 'chai'
 import { Keyv } from 'keyv'
-import { KeyvGroupcache } from '../../src/integrations/keyv/index.js'
-import { REPLICA_DELAY } from '../../src/util/constants.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
-import { abortedAfter, duration, eventually, sleep } from '../support/virtual-time.js'
-import type { Group, SetOptions } from '../../src/index.js'
+import { KeyvGroupcache } from '../../src/integrations/keyv/index.ts'
+import { REPLICA_DELAY } from '../../src/util/constants.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.ts'
+import { abortedAfter, duration, eventually, sleep } from '../support/virtual-time.ts'
+import type { Group, SetOptions } from '../../src/index.ts'
 
 type Write = (group: Group<string>, key: string, options?: SetOptions) => Promise<unknown>
 

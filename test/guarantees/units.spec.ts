@@ -1,10 +1,10 @@
 import { expect } from 'chai'
 import { Keyv } from 'keyv'
-import { KeyvGroupcache, wrap } from '../../src/integrations/keyv/index.js'
-import { DURATION_UNITS, SIZE_UNITS, parseQuantity } from '../../src/util/units.js'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { eventually, sleep } from '../support/virtual-time.js'
-import { warningsOf } from '../support/warnings.js'
+import { KeyvGroupcache, wrap } from '../../src/integrations/keyv/index.ts'
+import { DURATION_UNITS, SIZE_UNITS, parseQuantity } from '../../src/util/units.ts'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { eventually, sleep } from '../support/virtual-time.ts'
+import { warningsOf } from '../support/warnings.ts'
 
 describe('a string with a unit', () => {
   useVirtualTime()

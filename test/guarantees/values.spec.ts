@@ -1,13 +1,13 @@
 // Every member reads the value that was stored, and no caller can change it for another.
 
 import { expect } from 'chai'
-import { DEFAULT_FORMAT } from '../../src/util/constants.js'
-import { CodecError, ValueTooLargeError, bytes, json, messagePack } from '../../src/index.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { warningsOf } from '../support/warnings.js'
-import type { Codec } from '../../src/index.js'
-import type { VirtualCluster } from '../support/virtual-cluster.js'
+import { DEFAULT_FORMAT } from '../../src/util/constants.ts'
+import { CodecError, ValueTooLargeError, bytes, json, messagePack } from '../../src/index.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { warningsOf } from '../support/warnings.ts'
+import type { Codec } from '../../src/index.ts'
+import type { VirtualCluster } from '../support/virtual-cluster.ts'
 
 describe('values:', () => {
   useVirtualTime()

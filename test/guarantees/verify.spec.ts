@@ -1,10 +1,10 @@
 // The option `verify` reports a cached value whose removal was forgotten, and nothing else.
 
 import { expect } from 'chai'
-import { memoizeAll } from '../support/memoized.js'
-import { sharedCluster, startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import type { Group, GroupOptions, Mismatch } from '../../src/index.js'
+import { memoizeAll } from '../support/memoized.ts'
+import { sharedCluster, startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import type { Group, GroupOptions, Mismatch } from '../../src/index.ts'
 
 type Read = (key: string) => Promise<unknown>
 

@@ -1,10 +1,10 @@
 // A result is used only by the code that made it.
 
 import { expect } from 'chai'
-import { rejection } from '../support/thrown.js'
-import { startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import type { Group, GroupOptions, Groupcache } from '../../src/index.js'
+import { rejection } from '../support/thrown.ts'
+import { startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import type { Group, GroupOptions, Groupcache } from '../../src/index.ts'
 
 type Name = 'old' | 'new' | 'worker'
 type Open = (cache: Groupcache, make: (key: string) => string, options?: GroupOptions<string>) => Reader

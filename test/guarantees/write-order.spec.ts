@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { rejection } from '../support/thrown.js'
-import { abortedAfter, duration, sleep } from '../support/virtual-time.js'
-import type { Group } from '../../src/index.js'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { rejection } from '../support/thrown.ts'
+import { abortedAfter, duration, sleep } from '../support/virtual-time.ts'
+import type { Group } from '../../src/index.ts'
 
 const LARGE = 'o'.repeat(150_000)
 

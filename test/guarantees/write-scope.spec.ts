@@ -2,15 +2,15 @@
 
 import { expect } from 'chai'
 import { AsyncResource } from 'node:async_hooks'
-import { CallBudget } from '../../src/base/call-budget.js'
-import { systemClock } from '../../src/util/clock.js'
-import { ROW_TAGS, Table, memoizeAll } from '../support/memoized.js'
-import { createQueue } from '../support/shared-work.js'
-import { rejection } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
-import { duration, sleep } from '../support/virtual-time.js'
-import { warningsOf } from '../support/warnings.js'
-import type { Claim, Group, Groupcache } from '../../src/index.js'
+import { CallBudget } from '../../src/base/call-budget.ts'
+import { systemClock } from '../../src/util/clock.ts'
+import { ROW_TAGS, Table, memoizeAll } from '../support/memoized.ts'
+import { createQueue } from '../support/shared-work.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.ts'
+import { duration, sleep } from '../support/virtual-time.ts'
+import { warningsOf } from '../support/warnings.ts'
+import type { Claim, Group, Groupcache } from '../../src/index.ts'
 
 describe('a write scope', () => {
   useVirtualTime()

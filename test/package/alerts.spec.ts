@@ -9,8 +9,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { AggregatorRegistry, Registry } from 'prom-client'
-import { leaveOut } from '../support/leave-out.js'
-import { startNode, stopNodes } from '../support/nodes.js'
+import { leaveOut } from '../support/leave-out.ts'
+import { startNode, stopNodes } from '../support/nodes.ts'
 
 const RULES = fileURLToPath(new URL('../../docs/grafana/alerts.yml', import.meta.url))
 

@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { execFileSync } from 'node:child_process'
 import { existsSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { anchors, documents, prose, readDocument, ROOT } from '../support/documents.js'
+import { anchors, documents, prose, readDocument, ROOT } from '../support/documents.ts'
 
 /** @returns the links of a document that lead to no file for which `exists` is true, or to no heading in it */
 function broken (path: string, exists: (file: string) => boolean): string[] {

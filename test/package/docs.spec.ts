@@ -5,9 +5,9 @@ import { expect } from 'chai'
 import { readFileSync, readdirSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { Registry } from 'prom-client'
-import { warningOf } from '../../src/util/warnings.js'
-import { anchors } from '../support/documents.js'
-import { startNode, stopNodes } from '../support/nodes.js'
+import { warningOf } from '../../src/util/warnings.ts'
+import { anchors } from '../support/documents.ts'
+import { startNode, stopNodes } from '../support/nodes.ts'
 
 const SRC = fileURLToPath(new URL('../../src/', import.meta.url))
 const read = (file: string): string => readFileSync(new URL(`../../docs/${file}`, import.meta.url), 'utf8')

@@ -1,7 +1,7 @@
 // The package as users install it, into an empty folder: the README's first program runs, and so does the command.
 // Needs the npm registry.
 
-import { TARBALL, expectSmall, npm, pack, useEmptyFolder, works } from './install.js'
+import { TARBALL, expectSmall, npm, pack, useEmptyFolder, works } from './install.ts'
 
 describe('the package works when it is installed into an empty folder', function () {
   useEmptyFolder(this)

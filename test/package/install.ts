@@ -9,8 +9,8 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { hasRegistry } from '../support/installed.js'
-import { leaveOut } from '../support/leave-out.js'
+import { hasRegistry } from '../support/installed.ts'
+import { leaveOut } from '../support/leave-out.ts'
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 export const start = promisify(execFile)

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { readdirSync } from 'node:fs'
-import { ROOT, readDocument } from '../support/documents.js'
+import { ROOT, readDocument } from '../support/documents.ts'
 
 const GATE = 'test/processes/gate/'
 

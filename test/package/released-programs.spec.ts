@@ -3,10 +3,10 @@
 import { expect } from 'chai'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ROOT } from '../support/documents.js'
-import { execute } from '../support/installed.js'
-import { leaveOut } from '../support/leave-out.js'
-import { RELEASED, hasReleased } from '../support/released.js'
+import { ROOT } from '../support/documents.ts'
+import { execute } from '../support/installed.ts'
+import { leaveOut } from '../support/leave-out.ts'
+import { RELEASED, hasReleased } from '../support/released.ts'
 
 /** The examples that need no packages but the project's. */
 const EXAMPLES = [

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import ts from 'typescript'
-import { buildReleased, hasReleased } from '../support/released.js'
+import { buildReleased, hasReleased } from '../support/released.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const INTEGRATIONS = ['keyv', 'nestjs', 'next', 'opentelemetry', 'http-server', 'testing', 'unstorage', 'nitro']

@@ -9,8 +9,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { addressOf, startNode, stopNodes } from '../support/nodes.js'
-import { until } from '../support/until.js'
+import { addressOf, startNode, stopNodes } from '../support/nodes.ts'
+import { until } from '../support/until.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 

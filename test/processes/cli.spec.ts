@@ -6,9 +6,9 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { request, type IncomingMessage } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { cli, command, endServed, serve, type Served } from '../support/cli.js'
-import { HttpOrigin, closeServers } from '../support/http-servers.js'
-import { until } from '../support/until.js'
+import { cli, command, endServed, serve, type Served } from '../support/cli.ts'
+import { HttpOrigin, closeServers } from '../support/http-servers.ts'
+import { until } from '../support/until.ts'
 
 const read = async ({ url }: Served, path: string): Promise<string> => (await fetch(url + path)).text()
 const sees = (member: Served, count: number): Promise<void> =>

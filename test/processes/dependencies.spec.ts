@@ -4,9 +4,9 @@
 import { expect } from 'chai'
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { argumentsOf } from '../support/program.js'
-import { warnUnpatched } from '../../src/transport/patches/internals.js'
-import { until } from '../support/until.js'
+import { argumentsOf } from '../support/program.ts'
+import { warnUnpatched } from '../../src/transport/patches/internals.ts'
+import { until } from '../support/until.ts'
 
 describe('the dependencies', () => {
   it('cause no warning in the tested versions', async function () {

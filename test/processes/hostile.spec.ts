@@ -2,8 +2,8 @@
 // member gets keys of that one. By hand, with speeds: npm run hostile.
 
 import { expect } from 'chai'
-import { Arena } from '../stress/hostile/arena.js'
-import { attacks } from '../stress/hostile/attacks/index.js'
+import { Arena } from '../stress/hostile/arena.ts'
+import { attacks } from '../stress/hostile/attacks/index.ts'
 
 /** Milliseconds. What takes longer is made by hand; its rule has unit tests. */
 const MAX_ATTACK = 4_000

@@ -4,12 +4,12 @@ import { expect } from 'chai'
 import { execFile } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { promisify } from 'node:util'
-import { Lan, obstacle } from '../support/namespaces.js'
-import { until } from '../support/until.js'
-import { WorkerProcess, endWorkers } from '../support/worker-process.js'
-import { leaveOut } from '../support/leave-out.js'
-import { argumentsOf } from '../support/program.js'
-import type { Host } from '../support/namespaces.js'
+import { Lan, obstacle } from '../support/namespaces.ts'
+import { until } from '../support/until.ts'
+import { WorkerProcess, endWorkers } from '../support/worker-process.ts'
+import { leaveOut } from '../support/leave-out.ts'
+import { argumentsOf } from '../support/program.ts'
+import type { Host } from '../support/namespaces.ts'
 
 describe('three hosts on a LAN', function () {
   this.timeout(300_000)

@@ -2,8 +2,8 @@
 // seconds, and handshakes time out as fast as they begin.
 
 import { expect } from 'chai'
-import { bootstrap } from '../../src/index.js'
-import { addressOf, startNode, stopNodes } from '../support/nodes.js'
+import { bootstrap } from '../../src/index.ts'
+import { addressOf, startNode, stopNodes } from '../support/nodes.ts'
 
 describe('twenty-five nodes that start at once in one process', function () {
   this.timeout(300_000)

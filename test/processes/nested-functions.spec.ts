@@ -3,11 +3,11 @@
 import { fork, type ChildProcess } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { GraphModel, type GraphMember, type Release } from '../support/function-graph.js'
-import { IpcCalls, type Answer } from '../support/ipc-calls.js'
-import { program } from '../support/program.js'
-import { SEED } from '../support/seeds.js'
-import { until } from '../support/until.js'
+import { GraphModel, type GraphMember, type Release } from '../support/function-graph.ts'
+import { IpcCalls, type Answer } from '../support/ipc-calls.ts'
+import { program } from '../support/program.ts'
+import { SEED } from '../support/seeds.ts'
+import { until } from '../support/until.ts'
 
 const STEPS = 30
 

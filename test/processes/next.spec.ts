@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { spawnSync } from 'node:child_process'
-import { argumentsOf } from '../support/program.js'
+import { argumentsOf } from '../support/program.ts'
 
 describe('startMember() of groupcache/next', () => {
   it('keeps the member running while Next.js finishes its requests, and stops it before the process exits', () => {

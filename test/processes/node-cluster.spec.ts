@@ -6,9 +6,9 @@ import nodeCluster from 'node:cluster'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { promisify } from 'node:util'
-import { leaveOut } from '../support/leave-out.js'
-import { Lan, obstacle } from '../support/namespaces.js'
-import { argumentsOf, program } from '../support/program.js'
+import { leaveOut } from '../support/leave-out.ts'
+import { Lan, obstacle } from '../support/namespaces.ts'
+import { argumentsOf, program } from '../support/program.ts'
 import type { Worker } from 'node:cluster'
 
 const WORKER = new URL('../support/cluster-worker.ts', import.meta.url)

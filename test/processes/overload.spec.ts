@@ -2,10 +2,10 @@
 // is let in is answered rightly, nobody is given up, and afterwards all is as before. `npm run overload` measures it.
 
 import { expect } from 'chai'
-import { MAX_WAITING_GETS } from '../../src/util/constants.js'
-import { OverloadRun } from '../stress/overload/overload-run.js'
-import { endChildren } from '../support/child.js'
-import type { Outcome } from '../stress/overload/overload-run.js'
+import { MAX_WAITING_GETS } from '../../src/util/constants.ts'
+import { OverloadRun } from '../stress/overload/overload-run.ts'
+import { endChildren } from '../support/child.ts'
+import type { Outcome } from '../stress/overload/overload-run.ts'
 
 /** MiB that a member may take beside what it had: bounds, not measurements. */
 const MOST_MEMORY = 700

@@ -1,10 +1,10 @@
 // The live page of a real cluster, in a real browser.
 
 import { expect } from 'chai'
-import { CHROMIUM, openBrowser } from '../support/browser.js'
-import { endServed, serve, type Served } from '../support/cli.js'
-import { leaveOut } from '../support/leave-out.js'
-import { until } from '../support/until.js'
+import { CHROMIUM, openBrowser } from '../support/browser.ts'
+import { endServed, serve, type Served } from '../support/cli.ts'
+import { leaveOut } from '../support/leave-out.ts'
+import { until } from '../support/until.ts'
 import type { Browser, Page } from 'playwright-core'
 
 const HOSTILE = '<img src=x onerror="window.wasHurt=1">'

@@ -3,16 +3,16 @@
 
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
-import { now, slowest, staleReads, tell } from '../support/history.js'
-import { Lan, obstacle } from '../support/namespaces.js'
-import { KEYS, Origin } from '../support/origin.js'
-import { SEED, seeded } from '../support/seeds.js'
-import { until } from '../support/until.js'
-import { Updates } from '../support/updates.js'
-import { WorkerProcess, endWorkers } from '../support/worker-process.js'
-import { leaveOut } from '../support/leave-out.js'
-import type { Host } from '../support/namespaces.js'
-import type { Read, Update } from '../support/history.js'
+import { now, slowest, staleReads, tell } from '../support/history.ts'
+import { Lan, obstacle } from '../support/namespaces.ts'
+import { KEYS, Origin } from '../support/origin.ts'
+import { SEED, seeded } from '../support/seeds.ts'
+import { until } from '../support/until.ts'
+import { Updates } from '../support/updates.ts'
+import { WorkerProcess, endWorkers } from '../support/worker-process.ts'
+import { leaveOut } from '../support/leave-out.ts'
+import type { Host } from '../support/namespaces.ts'
+import type { Read, Update } from '../support/history.ts'
 
 /** Hosts at each of the switches. */
 const SIDES = [2, 3]

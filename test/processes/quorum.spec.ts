@@ -2,14 +2,14 @@
 
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
-import { now, slowest, staleReads, tell } from '../support/history.js'
-import { leaveOut } from '../support/leave-out.js'
-import { Lan, firewallObstacle, obstacle, type Host } from '../support/namespaces.js'
-import { Origin } from '../support/origin.js'
-import { SEED, seeded } from '../support/seeds.js'
-import { until } from '../support/until.js'
-import { Updates } from '../support/updates.js'
-import { WorkerProcess, endWorkers } from '../support/worker-process.js'
+import { now, slowest, staleReads, tell } from '../support/history.ts'
+import { leaveOut } from '../support/leave-out.ts'
+import { Lan, firewallObstacle, obstacle, type Host } from '../support/namespaces.ts'
+import { Origin } from '../support/origin.ts'
+import { SEED, seeded } from '../support/seeds.ts'
+import { until } from '../support/until.ts'
+import { Updates } from '../support/updates.ts'
+import { WorkerProcess, endWorkers } from '../support/worker-process.ts'
 
 const READS_PER_SECOND = 100
 /** A phase lasts until so many of the writes that began in it have ended as expected. */

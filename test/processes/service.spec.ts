@@ -3,13 +3,13 @@
 import { expect } from 'chai'
 import { constants } from 'node:os'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
-import { MissingError } from '../../bench/contestants/contestant.js'
-import { during, throughput } from '../../bench/service/plan.js'
-import { WITH_LOADERS, WORKERS, openShops } from '../../bench/service/shops.js'
-import { leaveOut } from '../support/leave-out.js'
-import { SEEDS } from '../support/seeds.js'
-import type { RunningShop } from '../../bench/service/running-shop.js'
-import type { Shops } from '../../bench/service/shops.js'
+import { MissingError } from '../../bench/contestants/contestant.ts'
+import { during, throughput } from '../../bench/service/plan.ts'
+import { WITH_LOADERS, WORKERS, openShops } from '../../bench/service/shops.ts'
+import { leaveOut } from '../support/leave-out.ts'
+import { SEEDS } from '../support/seeds.ts'
+import type { RunningShop } from '../../bench/service/running-shop.ts'
+import type { Shops } from '../../bench/service/shops.ts'
 
 const SEED = SEEDS.at(-1) as number
 // A swap is the time that this machine takes to replace a worker of the same shop without a cache. A load that is the

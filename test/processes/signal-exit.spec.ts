@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { spawnSync } from 'node:child_process'
-import { argumentsOf } from '../support/program.js'
+import { argumentsOf } from '../support/program.ts'
 
 /** Runs a script of test/support. @returns its output, and the signal or code with which it ended */
 function run (script: string, ...args: string[]): unknown[] {

@@ -2,12 +2,12 @@
 // and that what was opened for it is closed again afterwards. Growth takes longer to see: npm run soak.
 
 import { expect } from 'chai'
-import { STAYING, SoakCluster } from '../stress/soak/soak-cluster.js'
-import { Churn, pause } from '../stress/soak/churn.js'
-import { SEED, seeded } from '../support/seeds.js'
-import { endChildren } from '../support/child.js'
-import { until } from '../support/until.js'
-import type { Vitals } from '../stress/soak/vitals.js'
+import { STAYING, SoakCluster } from '../stress/soak/soak-cluster.ts'
+import { Churn, pause } from '../stress/soak/churn.ts'
+import { SEED, seeded } from '../support/seeds.ts'
+import { endChildren } from '../support/child.ts'
+import { until } from '../support/until.ts'
+import type { Vitals } from '../stress/soak/vitals.ts'
 
 const SECONDS = Number(process.env['SECONDS'] ?? 25)
 

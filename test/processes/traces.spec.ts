@@ -2,10 +2,10 @@
 // OpenTelemetry.
 
 import { expect } from 'chai'
-import { until } from '../support/until.js'
-import { endWorkers, startWorkers } from '../support/worker-process.js'
-import type { SpanRecord } from '../support/spans.js'
-import type { WorkerProcess } from '../support/worker-process.js'
+import { until } from '../support/until.ts'
+import { endWorkers, startWorkers } from '../support/worker-process.ts'
+import type { SpanRecord } from '../support/spans.ts'
+import type { WorkerProcess } from '../support/worker-process.ts'
 
 describe('traces over two processes', () => {
   afterEach(endWorkers)

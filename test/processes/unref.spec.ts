@@ -4,9 +4,9 @@ import { expect } from 'chai'
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { promisify } from 'node:util'
-import { host } from '../../src/index.js'
-import { addressOf, startNode, stopNodes } from '../support/nodes.js'
-import { argumentsOf } from '../support/program.js'
+import { host } from '../../src/index.ts'
+import { addressOf, startNode, stopNodes } from '../support/nodes.ts'
+import { argumentsOf } from '../support/program.ts'
 
 const LOOPBACK = '127.0.0.1'
 

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { spawnSync } from 'node:child_process'
-import { argumentsOf } from '../support/program.js'
+import { argumentsOf } from '../support/program.ts'
 
 function endOf (listener: string): [string, number | string | null] {
   const script = argumentsOf(new URL('../support/unstorage-script.ts', import.meta.url))

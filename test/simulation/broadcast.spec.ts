@@ -1,8 +1,8 @@
 // The removal of a tag, while callers read values that are built from each other three levels deep.
 
 import { expect } from 'chai'
-import { BAR, LIFT } from '../../src/rpc/messages/invalidation.js'
-import { MOMENT, SETTLED, expectOutcome, type Process, type Scenario, type World } from '../support/sim/scenario.js'
+import { BAR, LIFT } from '../../src/rpc/messages/invalidation.ts'
+import { MOMENT, SETTLED, expectOutcome, type Process, type Scenario, type World } from '../support/sim/scenario.ts'
 
 function guarantee (title: string, script: Scenario['script'], settings?: Partial<Scenario>): void {
   const scenario: Scenario = { guardsAgainst: 'stale read', derivedGroups: 2, script, ...settings }

@@ -1,7 +1,7 @@
 // The messages of a join, a leave and a kill grow in proportion to the members.
 
 import { expect } from 'chai'
-import { countChanges, type Change, type Counts } from '../support/sim/change-costs.js'
+import { countChanges, type Change, type Counts } from '../support/sim/change-costs.ts'
 
 const SEED = 1
 const FEW = 8

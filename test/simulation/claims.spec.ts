@@ -2,11 +2,11 @@
 // twice.
 
 import { expect } from 'chai'
-import { CalmCluster } from '../support/sim/calm-cluster.js'
-import { breakStreams, loseClaimMessages } from '../support/sim/lost-messages.js'
-import type { Claim } from '../../src/index.js'
-import type { Versioned } from '../support/sim/origin.js'
-import type { SimNode } from '../support/sim/sim-node.js'
+import { CalmCluster } from '../support/sim/calm-cluster.ts'
+import { breakStreams, loseClaimMessages } from '../support/sim/lost-messages.ts'
+import type { Claim } from '../../src/index.ts'
+import type { Versioned } from '../support/sim/origin.ts'
+import type { SimNode } from '../support/sim/sim-node.ts'
 
 const SEED = 1
 const KEYS = Array.from({ length: 1_000 }, (_, i) => `k${i}`)

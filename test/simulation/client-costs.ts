@@ -1,8 +1,8 @@
 // What client-only members cost, counted in messages.
 
 import { expect } from 'chai'
-import { ClientFleet } from '../support/sim/client-fleet.js'
-import { trafficOf, type Traffic } from '../support/sim/client-traffic.js'
+import { ClientFleet } from '../support/sim/client-fleet.ts'
+import { trafficOf, type Traffic } from '../support/sim/client-traffic.ts'
 
 /** Milliseconds. The idle time has one periodic exchange of tables. */
 export const IDLE = 30_000

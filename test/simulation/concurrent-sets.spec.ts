@@ -1,7 +1,7 @@
 // In virtual time: a key is set at its previous owner and at its new one, and one of the values stays.
 
-import { BAR, REPLICATE } from '../../src/rpc/messages/invalidation.js'
-import { MOMENT, SETTLED, expectOutcome, type Scenario } from '../support/sim/scenario.js'
+import { BAR, REPLICATE } from '../../src/rpc/messages/invalidation.ts'
+import { MOMENT, SETTLED, expectOutcome, type Scenario } from '../support/sim/scenario.ts'
 
 for (const copies of [1, 2] as const) {
   describe(`two concurrent sets of a key with copies: ${copies}`, () => {

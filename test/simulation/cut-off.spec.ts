@@ -1,10 +1,10 @@
 // In virtual time: a member that was cut off, because a removal could not be told to it, and that is well.
 
 import { expect } from 'chai'
-import { MAX_STANDSTILL } from '../../src/util/time-windows.js'
-import { CalmCluster } from '../support/sim/calm-cluster.js'
-import { peerIdOf } from '../support/sim/sim-transport.js'
-import type { SimNode } from '../support/sim/sim-node.js'
+import { MAX_STANDSTILL } from '../../src/util/time-windows.ts'
+import { CalmCluster } from '../support/sim/calm-cluster.ts'
+import { peerIdOf } from '../support/sim/sim-transport.ts'
+import type { SimNode } from '../support/sim/sim-node.ts'
 
 const WARM_UP = 10_000
 const KEYS = Array.from({ length: 1_000 }, (_, i) => `k${i}`)

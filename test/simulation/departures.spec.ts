@@ -2,9 +2,9 @@
 // was removed.
 
 import { expect } from 'chai'
-import { LEASE } from '../../src/util/time-windows.js'
-import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
-import type { SimNode } from '../support/sim/sim-node.js'
+import { LEASE } from '../../src/util/time-windows.ts'
+import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.ts'
+import type { SimNode } from '../support/sim/sim-node.ts'
 
 /** Several round trips, and far less than a lease. */
 const MOMENT = 100

@@ -1,9 +1,9 @@
 // The tests with a frozen or killed owner that run with few seeds and with many.
 
 import { expect } from 'chai'
-import { LEASE, MAX_STANDSTILL } from '../../src/util/time-windows.js'
-import { CalmCluster } from '../support/sim/calm-cluster.js'
-import type { SimNode } from '../support/sim/sim-node.js'
+import { LEASE, MAX_STANDSTILL } from '../../src/util/time-windows.ts'
+import { CalmCluster } from '../support/sim/calm-cluster.ts'
+import type { SimNode } from '../support/sim/sim-node.ts'
 
 export const WARM_UP = 4_000
 export const KEYS = Array.from({ length: 1_000 }, (_, i) => `k${i}`)

@@ -2,13 +2,13 @@
 // they do, the store keeps its values.
 
 import { expect } from 'chai'
-import { MAX_LOGGED_REMOVALS } from '../../src/util/constants.js'
-import { REMOVALS_KEPT_FOR } from '../../src/util/time-windows.js'
-import { ConnectionLostError } from '../../src/base/errors.js'
-import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
-import { loseRecordsOf } from '../support/sim/lost-messages.js'
-import { rejection } from '../support/thrown.js'
-import type { SimNode } from '../support/sim/sim-node.js'
+import { MAX_LOGGED_REMOVALS } from '../../src/util/constants.ts'
+import { REMOVALS_KEPT_FOR } from '../../src/util/time-windows.ts'
+import { ConnectionLostError } from '../../src/base/errors.ts'
+import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.ts'
+import { loseRecordsOf } from '../support/sim/lost-messages.ts'
+import { rejection } from '../support/thrown.ts'
+import type { SimNode } from '../support/sim/sim-node.ts'
 
 const LONG = 3 * REMOVALS_KEPT_FOR
 

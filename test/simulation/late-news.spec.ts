@@ -2,8 +2,8 @@
 // and reaches all of them in the end.
 
 import { expect } from 'chai'
-import { CalmCluster } from '../support/sim/calm-cluster.js'
-import type { SimNode } from '../support/sim/sim-node.js'
+import { CalmCluster } from '../support/sim/calm-cluster.ts'
+import type { SimNode } from '../support/sim/sim-node.ts'
 
 const KEYS = Array.from({ length: 120 }, (_, i) => `k${i}`)
 /** Until members that were cut off have been given up, with their leases. */

@@ -1,8 +1,8 @@
 // Each safeguard of the membership has a scripted scenario that passes with it, and fails without it.
 
 import { expect } from 'chai'
-import { MUTATIONS } from '../support/membership-sim/mutations.js'
-import { Scenario } from '../support/membership-sim/scenario.js'
+import { MUTATIONS } from '../support/membership-sim/mutations.ts'
+import { Scenario } from '../support/membership-sim/scenario.ts'
 
 /** No scenario depends on its seed. SCENARIO_SEEDS=100 checks that after a change. */
 const SEEDS = Number(process.env['SCENARIO_SEEDS'] ?? 3)

@@ -3,7 +3,7 @@
 // With --untold nobody is told that a connection has closed.
 
 import { parseArgs } from 'node:util'
-import { simulate } from '../support/membership-sim/simulate.js'
+import { simulate } from '../support/membership-sim/simulate.ts'
 
 const { values } = parseArgs({
   options: {

@@ -1,9 +1,9 @@
 // In virtual time: a member finds the removal of a tag in a log, and its BAR comes late.
 
 import { expect } from 'chai'
-import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
-import type { Versioned } from '../support/sim/origin.js'
-import type { SimNode } from '../support/sim/sim-node.js'
+import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.ts'
+import type { Versioned } from '../support/sim/origin.ts'
+import type { SimNode } from '../support/sim/sim-node.ts'
 
 const TAGGED = { tags: ['all'] }
 

@@ -1,9 +1,9 @@
 // In virtual time: nested functions without any tag, removals by key, and a rolling deploy that changes the innermost.
 
-import { GraphModel, defineGraph, type GraphMember, type Release } from '../support/function-graph.js'
-import { SEEDS } from '../support/seeds.js'
-import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { eventually, sleep } from '../support/virtual-time.js'
+import { GraphModel, defineGraph, type GraphMember, type Release } from '../support/function-graph.ts'
+import { SEEDS } from '../support/seeds.ts'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { eventually, sleep } from '../support/virtual-time.ts'
 
 const OLD = ['a', 'b', 'c']
 const STEPS = 25

@@ -1,11 +1,11 @@
 // In virtual time: new processes, and the removals from before they joined.
 
 import { expect } from 'chai'
-import { MAX_LOGGED_REMOVALS } from '../../src/util/constants.js'
-import { CalmCluster, KEYS, SETTLED, overflowLog } from '../support/sim/calm-cluster.js'
-import { expectOutcome } from '../support/sim/scenario.js'
-import { replacementMeetsRemover } from '../support/sim/scenarios/transfers.js'
-import type { Versioned } from '../support/sim/origin.js'
+import { MAX_LOGGED_REMOVALS } from '../../src/util/constants.ts'
+import { CalmCluster, KEYS, SETTLED, overflowLog } from '../support/sim/calm-cluster.ts'
+import { expectOutcome } from '../support/sim/scenario.ts'
+import { replacementMeetsRemover } from '../support/sim/scenarios/transfers.ts'
+import type { Versioned } from '../support/sim/origin.ts'
 
 describe('a set at a member that has just joined', () => {
   /** Returns as soon as the newcomer sees all members, which had removed the keys a moment before. */

@@ -2,8 +2,8 @@
 // its goodbye.
 
 import { expect } from 'chai'
-import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
-import type { SimNode } from '../support/sim/sim-node.js'
+import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.ts'
+import type { SimNode } from '../support/sim/sim-node.ts'
 
 /** Longer than a load takes, and far less than a previous owner has to answer. */
 const MOMENT = 200

@@ -1,9 +1,9 @@
 // In virtual time: a process that starts before another one stops takes over what that one had, and nothing else moves.
 
 import { expect } from 'chai'
-import { MAX_STANDSTILL, TAKE_OVER_WINDOW } from '../../src/util/time-windows.js'
-import { CalmCluster } from '../support/sim/calm-cluster.js'
-import type { SimNode } from '../support/sim/sim-node.js'
+import { MAX_STANDSTILL, TAKE_OVER_WINDOW } from '../../src/util/time-windows.ts'
+import { CalmCluster } from '../support/sim/calm-cluster.ts'
+import type { SimNode } from '../support/sim/sim-node.ts'
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `k${i}`)
 /** A cluster is no new one any more. */

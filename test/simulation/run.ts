@@ -5,9 +5,9 @@
 // quorum, and no read may be stale during their partitions either. With --clients, most members are client-only.
 
 import { parseArgs } from 'node:util'
-import { checkLossBudget } from '../support/sim/loss-budget.js'
-import { simulate } from '../support/sim/simulate.js'
-import type { Makers, PlanKind } from '../support/sim/plan.js'
+import { checkLossBudget } from '../support/sim/loss-budget.ts'
+import { simulate } from '../support/sim/simulate.ts'
+import type { Makers, PlanKind } from '../support/sim/plan.ts'
 
 const { values } = parseArgs({
   options: {

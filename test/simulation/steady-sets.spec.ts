@@ -1,7 +1,7 @@
 // In virtual time: a member joins, while callers keep getting the keys that it takes over.
 
 import { expect } from 'chai'
-import { CalmCluster, SETTLED } from '../support/sim/calm-cluster.js'
+import { CalmCluster, SETTLED } from '../support/sim/calm-cluster.ts'
 
 const KEYS = Array.from({ length: 500 }, (_, i) => `k${i}`)
 /** Milliseconds between two sets, and between two gets. */

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
-import { rejection } from '../support/thrown.js'
+import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.ts'
+import { rejection } from '../support/thrown.ts'
 
 describe('a member that stops', () => {
   it('leaves no timer, although a set was waiting for the holder of its replica', async () => {

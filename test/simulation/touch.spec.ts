@@ -2,9 +2,9 @@
 // removal, every other value keeps its new lifetime, and none is served beyond it.
 
 import { expect } from 'chai'
-import { SUCCEED } from '../../src/rpc/messages/transfer.js'
-import { SEEDS, seeded } from '../support/seeds.js'
-import { SETTLED, expectOutcome, type Process, type World } from '../support/sim/scenario.js'
+import { SUCCEED } from '../../src/rpc/messages/transfer.ts'
+import { SEEDS, seeded } from '../support/seeds.ts'
+import { SETTLED, expectOutcome, type Process, type World } from '../support/sim/scenario.ts'
 
 const FIRST_TTL = 60_000
 const [SHORTER, LONGER] = [30_000, 200_000]

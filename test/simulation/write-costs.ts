@@ -1,8 +1,8 @@
 // Counts the requests that each kind of write causes in a whole cluster.
 
 import { expect } from 'chai'
-import { countRequests } from '../support/sim/requests.js'
-import { SETTLED, expectOutcome, type Process } from '../support/sim/scenario.js'
+import { countRequests } from '../support/sim/requests.ts'
+import { SETTLED, expectOutcome, type Process } from '../support/sim/scenario.ts'
 
 type Write = (writer: Process, keys: string[]) => Promise<void>
 

@@ -7,11 +7,11 @@ import { once } from 'node:events'
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { ROOT } from '../support/documents.js'
-import { IpcCalls } from '../support/ipc-calls.js'
-import { until } from '../support/until.js'
+import { ROOT } from '../support/documents.ts'
+import { IpcCalls } from '../support/ipc-calls.ts'
+import { until } from '../support/until.ts'
 import type { ChildProcess } from 'node:child_process'
-import type { Answer } from '../support/ipc-calls.js'
+import type { Answer } from '../support/ipc-calls.ts'
 
 const NAMES = ['a', 'b', 'c']
 const KEYS = Array.from({ length: 100 }, (_, i) => String(i))

@@ -1,7 +1,7 @@
 // A worker thread that creates a member, and then blocks like an idle thread of a pool.
 
 import { parentPort, workerData } from 'node:worker_threads'
-import { bootstrap, createGroupcache } from '../../src/index.js'
+import { bootstrap, createGroupcache } from '../../src/index.ts'
 
 const { cluster, seed, isClient } = workerData as { cluster: string, seed: string, isClient: boolean }
 const cache = await createGroupcache({

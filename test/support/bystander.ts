@@ -5,11 +5,11 @@
 import { expect } from 'chai'
 import { Keyv } from 'keyv'
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { KeyvGroupcache, wrap } from '../../src/integrations/keyv/index.js'
-import { seeded } from './seeds.js'
-import { abortedAfter, sleep } from './virtual-time.js'
-import type { VirtualCluster } from './virtual-cluster.js'
-import type { Group, GroupOptions, Groupcache, ManyContext } from '../../src/index.js'
+import { KeyvGroupcache, wrap } from '../../src/integrations/keyv/index.ts'
+import { seeded } from './seeds.ts'
+import { abortedAfter, sleep } from './virtual-time.ts'
+import type { VirtualCluster } from './virtual-cluster.ts'
+import type { Group, GroupOptions, Groupcache, ManyContext } from '../../src/index.ts'
 
 const ROWS = 6
 /** Milliseconds of a query, and those after which all work that a call has begun has ended. */

@@ -1,7 +1,7 @@
 // A process of a test and the calls that it answers, whatever these are: the parent's side and the process's own.
 
 import { fork } from 'node:child_process'
-import { program } from './program.js'
+import { program } from './program.ts'
 import type { ChildProcess } from 'node:child_process'
 
 /**

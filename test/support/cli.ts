@@ -3,9 +3,9 @@
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
-import { run } from '../../src/integrations/cli/run.js'
-import { argumentsOf } from './program.js'
-import type { Shell } from '../../src/integrations/cli/command.js'
+import { run } from '../../src/integrations/cli/run.ts'
+import { argumentsOf } from './program.ts'
+import type { Shell } from '../../src/integrations/cli/command.ts'
 import type { ChildProcess } from 'node:child_process'
 
 const MAIN = argumentsOf(new URL('../../src/integrations/cli/main.ts', import.meta.url))

@@ -18,7 +18,7 @@ if (nodeCluster.isPrimary) {
   // the workers end with their primary
   process.exit()
 } else {
-  const { createGroupcache, mdns } = await import('../../src/index.js')
+  const { createGroupcache, mdns } = await import('../../src/index.ts')
   const node = await createGroupcache({ cluster, listen: [listen], discovery: [mdns()] })
   await node.ready({ members: Number(count), signal: AbortSignal.timeout(120_000) })
   process.send?.('ready')

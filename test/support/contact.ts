@@ -1,15 +1,15 @@
 // What tests of contact do to an asking end.
 
-import { LEASE } from '../../src/util/time-windows.js'
-import { FrameType } from '../../src/rpc/wire/frames.js'
-import { plain, startAskingEnd } from './asking-end.js'
-import { settled } from './fake-clock.js'
-import { written } from './fake-stream.js'
-import { getOn } from './get-on.js'
-import { DONE, writeFrame } from '../../src/rpc/messages/message.js'
-import { PING } from '../../src/rpc/messages/cluster.js'
-import type { Value } from '../../src/rpc/wire/ask.js'
-import type { AskingEnd } from './asking-end.js'
+import { LEASE } from '../../src/util/time-windows.ts'
+import { FrameType } from '../../src/rpc/wire/frames.ts'
+import { plain, startAskingEnd } from './asking-end.ts'
+import { settled } from './fake-clock.ts'
+import { written } from './fake-stream.ts'
+import { getOn } from './get-on.ts'
+import { DONE, writeFrame } from '../../src/rpc/messages/message.ts'
+import { PING } from '../../src/rpc/messages/cluster.ts'
+import type { Value } from '../../src/rpc/wire/ask.ts'
+import type { AskingEnd } from './asking-end.ts'
 
 /** As by default, the peer may be silent for longer than a lease. */
 export const startPatiently = (timeout = 2 * LEASE): AskingEnd => startAskingEnd(timeout)

@@ -1,7 +1,7 @@
 // An origin for tests in virtual time whose values tell which load made them: v1, v2, and so on. All have the tag 't'.
 
-import { eventually, sleep } from './virtual-time.js'
-import type { Group, LoadContext, SignalOptions } from '../../src/index.js'
+import { eventually, sleep } from './virtual-time.ts'
+import type { Group, LoadContext, SignalOptions } from '../../src/index.ts'
 
 export class CountingOrigin {
   /** Loads fail if they end while this is set. */

@@ -4,9 +4,9 @@
 import * as asyncHooks from 'node:async_hooks'
 import { formatWithOptions } from 'node:util'
 import * as zlib from 'node:zlib'
-import * as groupcache from '../../src/index.js'
-import { sharedCluster, startCluster, type MemberOptions } from './virtual-cluster.js'
-import { sleep } from './virtual-time.js'
+import * as groupcache from '../../src/index.ts'
+import { sharedCluster, startCluster, type MemberOptions } from './virtual-cluster.ts'
+import { sleep } from './virtual-time.ts'
 
 type Name = 'A' | 'B' | 'C'
 

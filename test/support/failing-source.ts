@@ -1,8 +1,8 @@
 // A source that a test can take down, and steady gets of its keys.
 
-import { seeded } from './seeds.js'
-import { sleep } from './virtual-time.js'
-import type { Group } from '../../src/index.js'
+import { seeded } from './seeds.ts'
+import { sleep } from './virtual-time.ts'
+import type { Group } from '../../src/index.ts'
 
 export const keysOf = (count: number): string[] => Array.from({ length: count }, (_, i) => `k${i}`)
 export const STALE_WHILE_REVALIDATE = { ttl: 1_000, staleWhileRevalidate: 600_000 }

@@ -1,8 +1,8 @@
 // What a discovery source is handed when its node starts, without a node.
 
 import { peerIdFromString } from '@libp2p/peer-id'
-import { fakeLog } from './fake-log.js'
-import type { DiscoveryContext } from '../../src/index.js'
+import { fakeLog } from './fake-log.ts'
+import type { DiscoveryContext } from '../../src/index.ts'
 import type { PeerId } from '@libp2p/interface'
 
 export interface FakeContext {

@@ -1,9 +1,9 @@
 // A process with the functions of function-graph.ts. Its arguments are the cluster, its release and its seeds.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { bootstrap, createGroupcache } from '../../src/index.js'
-import { defineGraph, type Release } from './function-graph.js'
-import { answerCalls } from './ipc-calls.js'
+import { bootstrap, createGroupcache } from '../../src/index.ts'
+import { defineGraph, type Release } from './function-graph.ts'
+import { answerCalls } from './ipc-calls.ts'
 
 const [cluster, release, ...seeds] = process.argv.slice(2)
 const cache = await createGroupcache({

@@ -2,8 +2,8 @@
 // functions must run for it. A page is built from a list, and a list from two rows. A release changes only the row.
 
 import { expect } from 'chai'
-import { seeded } from './seeds.js'
-import type { Groupcache } from '../../src/index.js'
+import { seeded } from './seeds.ts'
+import type { Groupcache } from '../../src/index.ts'
 
 const ROWS = 6
 const LEVELS = ['row', 'list', 'page', 'other'] as const

@@ -1,10 +1,10 @@
 // A GET on one stream, as a promise.
 
-import { PendingGet } from '../../src/rpc/asking/pending-get.js'
-import type { Abortable } from '../../src/util/cancellation.js'
-import type { GetReceiver } from '../../src/rpc/asking/pending-get.js'
-import type { Ask, Value } from '../../src/rpc/wire/ask.js'
-import type { Requester } from '../../src/rpc/asking/requester.js'
+import { PendingGet } from '../../src/rpc/asking/pending-get.ts'
+import type { Abortable } from '../../src/util/cancellation.ts'
+import type { GetReceiver } from '../../src/rpc/asking/pending-get.ts'
+import type { Ask, Value } from '../../src/rpc/wire/ask.ts'
+import type { Requester } from '../../src/rpc/asking/requester.ts'
 
 /** @param caller - when it aborts, the request is cancelled */
 export function getOn (

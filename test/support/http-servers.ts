@@ -2,12 +2,12 @@
 
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import { createHttpServer } from '../../src/integrations/http-server/index.js'
+import { createHttpServer } from '../../src/integrations/http-server/index.ts'
 import { readEvents } from '../../src/integrations/http-server/page/events.js'
-import { testNodes } from './clusters.js'
-import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.js'
-import type { HttpServer, HttpServerOptions } from '../../src/integrations/http-server/index.js'
-import type { StandaloneGroupcache } from '../../src/index.js'
+import { testNodes } from './clusters.ts'
+import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.ts'
+import type { HttpServer, HttpServerOptions } from '../../src/integrations/http-server/index.ts'
+import type { StandaloneGroupcache } from '../../src/index.ts'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 

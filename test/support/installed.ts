@@ -6,8 +6,8 @@ import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
-import { ROOT } from './documents.js'
-import { leaveOut } from './leave-out.js'
+import { ROOT } from './documents.ts'
+import { leaveOut } from './leave-out.ts'
 
 export const execute = promisify(execFile)
 /** Milliseconds. With a full cache it takes some seconds, without one a minute. */

@@ -1,6 +1,6 @@
 // Keys as applications have them, and names as members have them: what placement has to spread evenly.
 
-import { seeded } from './seeds.js'
+import { seeded } from './seeds.ts'
 
 export type Family = (i: number) => string
 

@@ -1,7 +1,7 @@
 // A process with the options that a test names, and no others. Its argument is the URL of the package's entry.
 
-import { answerCalls } from './ipc-calls.js'
-import type * as Groupcache from '../../src/index.js'
+import { answerCalls } from './ipc-calls.ts'
+import type * as Groupcache from '../../src/index.ts'
 
 type Options = Groupcache.GroupcacheOptions & { seed?: string, blocksFor?: number }
 

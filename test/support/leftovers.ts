@@ -1,8 +1,8 @@
 // Looks inside the running members for work that has not ended, and for broken invariants.
 
-import { RingCore } from '../../src/node/ring-core.js'
-import { all, patch } from './patch.js'
-import { brokenInvariants } from './state-invariants.js'
+import { RingCore } from '../../src/node/ring-core.ts'
+import { all, patch } from './patch.ts'
+import { brokenInvariants } from './state-invariants.ts'
 
 const running = new Set<RingCore>()
 

@@ -1,10 +1,10 @@
 // A context for one part of the membership.
 
-import { AwakeClock } from '../../src/util/awake-clock.js'
-import { TIMINGS } from '../../src/membership/timings.js'
-import { Timers } from '../../src/util/timers.js'
-import type { MembershipContext, MembershipTransport } from '../../src/membership/context.js'
-import type { Clock } from '../../src/util/clock.js'
+import { AwakeClock } from '../../src/util/awake-clock.ts'
+import { TIMINGS } from '../../src/membership/timings.ts'
+import { Timers } from '../../src/util/timers.ts'
+import type { MembershipContext, MembershipTransport } from '../../src/membership/context.ts'
+import type { Clock } from '../../src/util/clock.ts'
 
 /** @param transport - the methods that the part calls */
 export function contextOf (

@@ -1,8 +1,8 @@
 // Memoized functions at all members of a virtual cluster, and a table with transactions for them to read.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
-import type { MemoizeOptions, Memoized } from '../../src/index.js'
-import type { VirtualCluster } from './virtual-cluster.js'
+import type { MemoizeOptions, Memoized } from '../../src/index.ts'
+import type { VirtualCluster } from './virtual-cluster.ts'
 
 let functions = 0
 

@@ -5,8 +5,8 @@ import { once } from 'node:events'
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { ROOT } from './documents.js'
-import { Folder, execute } from './installed.js'
+import { ROOT } from './documents.ts'
+import { Folder, execute } from './installed.ts'
 import type { ChildProcess } from 'node:child_process'
 
 const FROM_EXAMPLE = [

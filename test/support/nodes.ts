@@ -1,8 +1,8 @@
 // Real nodes in this process, on loopback, stopped after each test.
 
-import { bootstrap, createGroupcache } from '../../src/index.js'
-import { steadyTime } from '../../src/integrations/testing/steady-clock.js'
-import type { Discovery, GroupcacheOptions, StandaloneGroupcache } from '../../src/index.js'
+import { bootstrap, createGroupcache } from '../../src/index.ts'
+import { steadyTime } from '../../src/integrations/testing/steady-clock.ts'
+import type { Discovery, GroupcacheOptions, StandaloneGroupcache } from '../../src/index.ts'
 
 const running = new Set<StandaloneGroupcache>()
 

@@ -1,14 +1,14 @@
 // One membership, called 'm', on a clock and a network of the test's own.
 
-import { AwakeClock } from '../../src/util/awake-clock.js'
-import { Membership } from '../../src/membership/membership.js'
-import { TIMINGS } from '../../src/membership/timings.js'
-import { FakeClock } from './fake-clock.js'
-import { alive } from './records.js'
-import { seeded } from './seeds.js'
-import type { Timing } from '../../src/base/types/groupcache.js'
-import type { MemberRecord } from '../../src/membership/member-record.js'
-import type { MembershipTransport } from '../../src/membership/context.js'
+import { AwakeClock } from '../../src/util/awake-clock.ts'
+import { Membership } from '../../src/membership/membership.ts'
+import { TIMINGS } from '../../src/membership/timings.ts'
+import { FakeClock } from './fake-clock.ts'
+import { alive } from './records.ts'
+import { seeded } from './seeds.ts'
+import type { Timing } from '../../src/base/types/groupcache.ts'
+import type { MemberRecord } from '../../src/membership/member-record.ts'
+import type { MembershipTransport } from '../../src/membership/context.ts'
 
 export interface OneMembership {
   membership: Membership

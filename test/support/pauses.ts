@@ -1,6 +1,6 @@
 // The times at which this process could not run, because the machine was too busy.
 
-import { now } from './history.js'
+import { now } from './history.ts'
 
 interface Interval { from: number, to: number }
 

@@ -1,15 +1,15 @@
 // RPC layers that reach each other over streams in memory: no libp2p.
 
-import { VERSION } from '../../src/rpc/wire/versions.js'
-import { AwakeClock } from '../../src/util/awake-clock.js'
+import { VERSION } from '../../src/rpc/wire/versions.ts'
+import { AwakeClock } from '../../src/util/awake-clock.ts'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { Network } from '../../src/rpc/network.js'
-import { answersOf } from './answering-end.js'
-import { FakeClock } from './fake-clock.js'
-import { fakeLog } from './fake-log.js'
-import { FakeStream } from './fake-stream.js'
-import type { Answerers } from '../../src/rpc/answering/answerers.js'
-import type { Handlers } from './answering-end.js'
+import { Network } from '../../src/rpc/network.ts'
+import { answersOf } from './answering-end.ts'
+import { FakeClock } from './fake-clock.ts'
+import { fakeLog } from './fake-log.ts'
+import { FakeStream } from './fake-stream.ts'
+import type { Answerers } from '../../src/rpc/answering/answerers.ts'
+import type { Handlers } from './answering-end.ts'
 import type { Connection, PeerId, Stream, StreamHandler } from '@libp2p/interface'
 
 /** The settings of a network that knows no third member. */

@@ -1,7 +1,7 @@
 // Queues and batchers that run one caller's work in the async context of another, as p-queue and DataLoader do.
 // test/package/frameworks/contexts.spec.ts uses the real packages.
 
-import { sleep } from './virtual-time.js'
+import { sleep } from './virtual-time.ts'
 
 /** Returns a function that runs a task once fewer than `limit` are running, in the context of the one that ended. */
 export function createQueue (limit: number): <T>(task: () => Promise<T>) => Promise<T> {

@@ -2,7 +2,7 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { ROOT } from './documents.js'
+import { ROOT } from './documents.ts'
 
 export interface Run {
   code: number | null

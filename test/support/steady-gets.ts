@@ -1,7 +1,7 @@
 // Gets that go on at all nodes while something happens to them; each has to be answered, and in time.
 
 import { expect } from 'chai'
-import type { Group, StandaloneGroupcache } from '../../src/index.js'
+import type { Group, StandaloneGroupcache } from '../../src/index.ts'
 
 /** Milliseconds after which a get counts as failed. */
 const PATIENCE = 5_000

@@ -1,12 +1,12 @@
 // Reads and updates of one process in front of an origin, noted for the checker. Runs in the worker.
 
-import { zipf } from '../../bench/zipf.js'
-import { now } from './history.js'
-import { seeded } from './seeds.js'
-import { KEYS, tagOf } from './origin.js'
-import type { FailedRead, Read, Update, UpdateKind } from './history.js'
-import type { OriginClient } from './origin.js'
-import type { Group } from '../../src/index.js'
+import { zipf } from '../../bench/zipf.ts'
+import { now } from './history.ts'
+import { seeded } from './seeds.ts'
+import { KEYS, tagOf } from './origin.ts'
+import type { FailedRead, Read, Update, UpdateKind } from './history.ts'
+import type { OriginClient } from './origin.ts'
+import type { Group } from '../../src/index.ts'
 
 /** Milliseconds between two lots of reads, unless told otherwise. */
 const TICK = 10

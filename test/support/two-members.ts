@@ -2,7 +2,7 @@
 // standard error.
 
 import { randomUUID } from 'node:crypto'
-import { createGroupcache, host } from '../../src/index.js'
+import { createGroupcache, host } from '../../src/index.ts'
 
 const options = { cluster: randomUUID(), listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [host()] }
 const [first, second] = await Promise.all([

@@ -1,6 +1,6 @@
 // Compiled by types.spec.ts, and never run.
 
-import type { Groupcache, Group, GroupOptions } from '../../src/index.js'
+import type { Groupcache, Group, GroupOptions } from '../../src/index.ts'
 declare const cache: Groupcache
 interface User { id: string, role: 'a' | 'b' }
 const bank = { rate: async (c: string): Promise<number> => c.length }

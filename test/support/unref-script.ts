@@ -1,7 +1,7 @@
 // A script that asks another process for values, and is done. Run with tsx: cluster; 'mdns', 'host' or the address of
 // the other process; an address of its own; and how it ends, if not by itself: 'stop', 'exit' or 'throw'.
 
-import { bootstrap, createGroupcache, host, mdns } from '../../src/index.js'
+import { bootstrap, createGroupcache, host, mdns } from '../../src/index.ts'
 
 const [, , cluster, how, address, end] = process.argv
 const discovery = how === 'mdns' ? mdns() : how === 'host' ? host() : bootstrap([how as string])

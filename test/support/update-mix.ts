@@ -1,7 +1,7 @@
 // Which update comes next: of a random kind, of random keys.
 
-import { TAGS, tagOf } from './origin.js'
-import type { UpdateKind } from './history.js'
+import { TAGS, tagOf } from './origin.ts'
+import type { UpdateKind } from './history.ts'
 
 /** Which part of the updates is of which kind. */
 const SHARES: ReadonlyArray<[UpdateKind, number]> = [

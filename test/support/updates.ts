@@ -1,9 +1,9 @@
 // Updates of all kinds, made at workers by the test process, and what became of them.
 
-import { KEYS } from './origin.js'
-import { UpdateMix } from './update-mix.js'
-import type { Update, UpdateKind } from './history.js'
-import type { WorkerProcess } from './worker-process.js'
+import { KEYS } from './origin.ts'
+import { UpdateMix } from './update-mix.ts'
+import type { Update, UpdateKind } from './history.ts'
+import type { WorkerProcess } from './worker-process.ts'
 
 export class Updates {
   /** Those that have come to an end. */

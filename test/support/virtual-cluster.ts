@@ -12,16 +12,16 @@
 
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import { createHash } from 'node:crypto'
-import { HashRing, hash32 } from '../../src/ring/hash-ring.js'
-import { buildStandalone } from '../../src/api/standalone-node.js'
-import { MemoryNetwork } from '../../src/integrations/testing/memory-network.js'
-import { networkTransport } from '../../src/integrations/testing/transport.js'
-import { breaches, leftovers, watchMembers } from './leftovers.js'
-import { seeded } from './seeds.js'
-import { VirtualClock, eventually, sleep } from './virtual-time.js'
-import type { Group, GroupOptions, GroupcacheInit, GroupcacheOptions, StandaloneGroupcache } from '../../src/index.js'
-import type { StandaloneService } from '../../src/api/standalone-service.js'
-import type { MemoryHost, MemorySocket } from '../../src/integrations/testing/memory-socket.js'
+import { HashRing, hash32 } from '../../src/ring/hash-ring.ts'
+import { buildStandalone } from '../../src/api/standalone-node.ts'
+import { MemoryNetwork } from '../../src/integrations/testing/memory-network.ts'
+import { networkTransport } from '../../src/integrations/testing/transport.ts'
+import { breaches, leftovers, watchMembers } from './leftovers.ts'
+import { seeded } from './seeds.ts'
+import { VirtualClock, eventually, sleep } from './virtual-time.ts'
+import type { Group, GroupOptions, GroupcacheInit, GroupcacheOptions, StandaloneGroupcache } from '../../src/index.ts'
+import type { StandaloneService } from '../../src/api/standalone-service.ts'
+import type { MemoryHost, MemorySocket } from '../../src/integrations/testing/memory-socket.ts'
 
 export type MemberOptions = GroupcacheInit & Pick<GroupcacheOptions, 'metrics'> & { listen?: [] }
 /** With `load: undefined` the group has no loader. */

@@ -1,6 +1,6 @@
 // What this process warns of.
 
-import { settled } from './fake-clock.js'
+import { settled } from './fake-clock.ts'
 
 /**
  * @param kind - the code of the warnings that are meant, or their name: others may come from elsewhere meanwhile

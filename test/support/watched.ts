@@ -2,7 +2,7 @@
 // them are to be taken up from FOLDER before that.
 
 import { setTimeout as delay } from 'node:timers/promises'
-import { createGroupcache, host, stopOnSignals } from '../../src/index.js'
+import { createGroupcache, host, stopOnSignals } from '../../src/index.ts'
 
 const { FOLDER: folder = '', KEYS, EXPECTED } = process.env
 let loads = 0

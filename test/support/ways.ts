@@ -1,8 +1,8 @@
 // Every way to make a value, behind one interface, so that one table of guarantees runs against them all.
 
-import { sharedCluster, startCluster, type MemberOptions, type VirtualCluster } from './virtual-cluster.js'
-import { sleep } from './virtual-time.js'
-import type { GetOptions, Group, GroupOptions, Groupcache, LoadContext, ManyContext } from '../../src/index.js'
+import { sharedCluster, startCluster, type MemberOptions, type VirtualCluster } from './virtual-cluster.ts'
+import { sleep } from './virtual-time.ts'
+import type { GetOptions, Group, GroupOptions, Groupcache, LoadContext, ManyContext } from '../../src/index.ts'
 
 /** The tag of all values. */
 export const TAG = 'rows'

@@ -1,16 +1,16 @@
 // Real processes for tests: forks worker.ts, calls it over IPC, and leaves none behind.
 
 import { fork, spawn } from 'node:child_process'
-import { systemClock } from '../../src/util/clock.js'
-import { steadyTime } from '../../src/integrations/testing/steady-clock.js'
-import { IpcCalls } from './ipc-calls.js'
-import { argumentsOf, program } from './program.js'
+import { systemClock } from '../../src/util/clock.ts'
+import { steadyTime } from '../../src/integrations/testing/steady-clock.ts'
+import { IpcCalls } from './ipc-calls.ts'
+import { argumentsOf, program } from './program.ts'
 import type { ChildProcess } from 'node:child_process'
-import type { GroupcacheOptions, GroupOptions, GroupStats } from '../../src/index.js'
-import type { FailedRead, Read, Update, UpdateKind } from './history.js'
-import type { Answer } from './ipc-calls.js'
-import type { SpanRecord } from './spans.js'
-import type { Report, TrafficInit } from './traffic.js'
+import type { GroupcacheOptions, GroupOptions, GroupStats } from '../../src/index.ts'
+import type { FailedRead, Read, Update, UpdateKind } from './history.ts'
+import type { Answer } from './ipc-calls.ts'
+import type { SpanRecord } from './spans.ts'
+import type { Report, TrafficInit } from './traffic.ts'
 
 export interface WorkerOptions extends Omit<GroupcacheOptions, 'discovery' | 'privateKey'> {
   discovery: 'host' | 'mdns' | string[]

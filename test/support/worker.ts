@@ -1,16 +1,16 @@
 // A process of a test cluster: one member, driven over IPC by worker-process.ts. Run with tsx.
 
-import { bootstrap, createGroupcache, host, mdns, stopOnSignals } from '../../src/index.js'
-import { steadyTime } from '../../src/integrations/testing/steady-clock.js'
-import { PING } from '../../src/rpc/messages/cluster.js'
-import { Call } from '../../src/rpc/asking/call.js'
-import { answerCalls } from './ipc-calls.js'
-import { OriginClient, tagOf } from './origin.js'
-import { patch } from './patch.js'
-import { Spans } from './spans.js'
-import { Traffic, valueOf } from './traffic.js'
-import type { Group, GroupcacheOptions, LoadContext, StandaloneGroupcache } from '../../src/index.js'
-import type { Calls, WorkerOptions } from './worker-process.js'
+import { bootstrap, createGroupcache, host, mdns, stopOnSignals } from '../../src/index.ts'
+import { steadyTime } from '../../src/integrations/testing/steady-clock.ts'
+import { PING } from '../../src/rpc/messages/cluster.ts'
+import { Call } from '../../src/rpc/asking/call.ts'
+import { answerCalls } from './ipc-calls.ts'
+import { OriginClient, tagOf } from './origin.ts'
+import { patch } from './patch.ts'
+import { Spans } from './spans.ts'
+import { Traffic, valueOf } from './traffic.ts'
+import type { Group, GroupcacheOptions, LoadContext, StandaloneGroupcache } from '../../src/index.ts'
+import type { Calls, WorkerOptions } from './worker-process.ts'
 
 let node: StandaloneGroupcache | undefined
 let group: Group<string> | undefined

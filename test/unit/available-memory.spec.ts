@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { availableMemory, cgroupLimit } from '../../src/util/available-memory.js'
-import { NodeMemory } from '../../src/memory/node-memory.js'
+import { availableMemory, cgroupLimit } from '../../src/util/available-memory.ts'
+import { NodeMemory } from '../../src/memory/node-memory.ts'
 
 describe('the memory available to a cache', () => {
   const MIB = 1024 * 1024

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import { AwakeClock } from '../../src/util/awake-clock.js'
-import { TICK } from '../../src/util/patience.js'
-import { FakeClock } from '../support/fake-clock.js'
+import { AwakeClock } from '../../src/util/awake-clock.ts'
+import { TICK } from '../../src/util/patience.ts'
+import { FakeClock } from '../support/fake-clock.ts'
 
 function start (ms: number): { clock: FakeClock, awake: AwakeClock, firedAt: number[] } {
   const clock = new FakeClock()

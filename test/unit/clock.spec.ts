@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import { systemClock } from '../../src/util/clock.js'
-import { until } from '../support/until.js'
-import { warningsOf } from '../support/warnings.js'
+import { systemClock } from '../../src/util/clock.ts'
+import { until } from '../support/until.ts'
+import { warningsOf } from '../support/warnings.ts'
 
 describe('the clock of the process', () => {
   it('runs an overdue task without a warning from Node.js', async () => {

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { optionsFromEnv } from '../../src/index.js'
-import { thrownBy } from '../support/thrown.js'
+import { optionsFromEnv } from '../../src/index.ts'
+import { thrownBy } from '../support/thrown.ts'
 
 describe('optionsFromEnv', () => {
   it('returns the options that the variables give', () => {

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import * as errors from '../../src/base/errors.js'
-import { PEER_ID } from './invalidation/fake-network.js'
+import * as errors from '../../src/base/errors.ts'
+import { PEER_ID } from './invalidation/fake-network.ts'
 
 const cause = new Error('the cause')
 const at = { group: 'g', key: 'k', peerId: PEER_ID, cause }

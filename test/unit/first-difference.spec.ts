@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { firstDifference } from '../../src/util/first-difference.js'
+import { firstDifference } from '../../src/util/first-difference.ts'
 
 function circular (cents: number): object {
   const seller = { products: [] as object[], cents }

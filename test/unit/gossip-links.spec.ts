@@ -1,9 +1,9 @@
 import { expect } from 'chai'
 import { TypedEventEmitter } from 'main-event'
-import { gossipLinks } from '../../src/transport/patches/gossip-links.js'
-import { FakeClock } from '../support/fake-clock.js'
-import { fakeLog } from '../support/fake-log.js'
-import { FAR, NEAR } from '../support/rpc-pair.js'
+import { gossipLinks } from '../../src/transport/patches/gossip-links.ts'
+import { FakeClock } from '../support/fake-clock.ts'
+import { fakeLog } from '../support/fake-log.ts'
+import { FAR, NEAR } from '../support/rpc-pair.ts'
 
 const HOUR = 3_600_000
 

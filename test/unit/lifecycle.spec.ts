@@ -1,8 +1,8 @@
 // Starts and stops that come at any time, from the node and from the application.
 
 import { expect } from 'chai'
-import { Lifecycle } from '../../src/api/lifecycle.js'
-import { settled } from '../support/fake-clock.js'
+import { Lifecycle } from '../../src/api/lifecycle.ts'
+import { settled } from '../support/fake-clock.ts'
 
 /** Each step takes until it is told to be over. */
 function start (): { life: Lifecycle, steps: string[], over: (step: string) => Promise<void> } {

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { onlyReturnsArray } from '../../src/util/source-text.js'
+import { onlyReturnsArray } from '../../src/util/source-text.ts'
 
 describe('the source text of a function', () => {
   it('shows that a list of tags has no side effect only if it calls nothing', () => {

@@ -1,10 +1,10 @@
 import { expect } from 'chai'
-import { TIMINGS } from '../../src/membership/timings.js'
+import { TIMINGS } from '../../src/membership/timings.ts'
 import {
   BROADCAST_PATIENCE, CATCH_UP_TIMEOUT, CONFIRMED_FOR, CONTACT_WINDOW, FALLBACK_TTL, FILL_DELAY, INVALIDATION_TIMEOUT,
   JOIN_TIME, LEASE, LEFTOVERS_KEPT_FOR, MAX_STANDSTILL, MISSED_MARGIN, MOMENT, REJOIN_TIME, REMOVALS_KEPT_FOR,
   TAKE_OVER_WINDOW
-} from '../../src/util/time-windows.js'
+} from '../../src/util/time-windows.ts'
 
 /** Milliseconds that a message may be under way. */
 const TRANSIT = 500

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { Timers } from '../../src/util/timers.js'
-import { FakeClock } from '../support/fake-clock.js'
+import { Timers } from '../../src/util/timers.ts'
+import { FakeClock } from '../support/fake-clock.ts'
 
 describe('a throttled task', () => {
   it('runs at once, and then once per interval however often it is called', async () => {

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { isExposed } from '../../src/api/standalone-node.js'
-import { deduplicated } from '../../src/util/warnings.js'
+import { isExposed } from '../../src/api/standalone-node.ts'
+import { deduplicated } from '../../src/util/warnings.ts'
 
 describe('warnings', () => {
   it('are emitted once for each code and subject, up to a limit', () => {

@@ -2,11 +2,11 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { getNodeValue, parseTree, printParseErrorCode, type Node, type ParseError } from 'jsonc-parser'
-import { DURATION_UNITS, SIZE_UNITS, parseQuantity, type Units } from '../../util/units.js'
-import { warnOnce } from '../../util/warnings.js'
-import { readText } from './files.js'
-import { STORE_FLAGS, variableOf, type Env, type Flag, type FlagValues } from './flags.js'
-import { secretsIn } from './secrets.js'
+import { DURATION_UNITS, SIZE_UNITS, parseQuantity, type Units } from '../../util/units.ts'
+import { warnOnce } from '../../util/warnings.ts'
+import { readText } from './files.ts'
+import { STORE_FLAGS, variableOf, type Env, type Flag, type FlagValues } from './flags.ts'
+import { secretsIn } from './secrets.ts'
 
 /** Some countries write one as 1.000, and others a thousand. */
 const AMBIGUOUS_NUMBER = /^\s*\d{1,3}([.,]\d{3})+\s*$/

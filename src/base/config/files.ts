@@ -3,7 +3,7 @@
 import { InvalidParametersError } from '@libp2p/interface'
 import { isUtf8 } from 'node:buffer'
 import { readFileSync } from 'node:fs'
-import { messageOf } from '../errors.js'
+import { messageOf } from '../errors.ts'
 
 /**
  * @param what - the flag or variable that names the file

@@ -1,8 +1,8 @@
 // Reads the cluster's secret and the HTTP server's token.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { readText } from './files.js'
-import { variableOf, type Env, type FlagValues } from './flags.js'
+import { readText } from './files.ts'
+import { variableOf, type Env, type FlagValues } from './flags.ts'
 
 /**
  * Reads the cluster's secret or the HTTP server's token. Takes it from the environment or a file, never from the

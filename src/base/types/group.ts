@@ -1,6 +1,6 @@
 // The public types of a group, and of the members that hold it. Numbers are milliseconds or bytes.
 
-import './web-types.js'
+import './web-types.ts'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 

@@ -20,8 +20,8 @@ import type { AddressManager, ConnectionManager, Registrar } from '@libp2p/inter
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type {
   Duration, Group, GroupOptions, GroupStats, OptionsWithAbsent, SignalOptions, Size, Member
-} from './group.js'
-import type { MemoizeOptions, Memoized } from './memoize.js'
+} from './group.ts'
+import type { MemoizeOptions, Memoized } from './memoize.ts'
 
 /** What the service needs of the libp2p node it runs in. */
 export interface GroupcacheComponents {

@@ -1,6 +1,6 @@
 // The public types of a memoized function.
 
-import type { Duration, Group, GroupOptions, SignalOptions } from './group.js'
+import type { Duration, Group, GroupOptions, SignalOptions } from './group.ts'
 
 /**
  * The third argument of {@link Groupcache.memoize}: the options of a group without those of its loader, and a few more.

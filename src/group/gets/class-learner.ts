@@ -7,18 +7,18 @@
 //
 // From then on, a value with that other build's class counts as one of another version: the caller seeks a variant.
 
-import { show } from '../../base/errors.js'
-import { isValidKey } from '../../base/validation.js'
-import { variantOf } from '../../base/variants.js'
-import { within } from '../../util/clock.js'
-import { DEFAULT_HEDGE } from '../../util/constants.js'
-import { warnOnce } from '../../util/warnings.js'
-import { NO_TURN, Unshared, type Makers } from '../turns/makers.js'
-import { GetFlight } from './get-flight.js'
-import type { Entry } from '../../memory/types.js'
-import type { FlightResult } from '../flights.js'
-import type { GroupState } from '../group-state.js'
-import type { MakeOffer } from '../turns/offer.js'
+import { show } from '../../base/errors.ts'
+import { isValidKey } from '../../base/validation.ts'
+import { variantOf } from '../../base/variants.ts'
+import { within } from '../../util/clock.ts'
+import { DEFAULT_HEDGE } from '../../util/constants.ts'
+import { warnOnce } from '../../util/warnings.ts'
+import { NO_TURN, Unshared, type Makers } from '../turns/makers.ts'
+import { GetFlight } from './get-flight.ts'
+import type { Entry } from '../../memory/types.ts'
+import type { FlightResult } from '../flights.ts'
+import type { GroupState } from '../group-state.ts'
+import type { MakeOffer } from '../turns/offer.ts'
 
 /** The key to seek instead, if a value has a class of another build. All who lack that class compute the same. */
 export function classVariantOf<V> (group: GroupState<V>, key: string, bytes: Uint8Array): string | undefined {

@@ -1,11 +1,11 @@
 // Decides where a get goes after a member has failed to answer it. The same rules apply to the gets of this node's
 // callers (group-reader.ts), and to those that it passes on for other members (get-server.ts).
 
-import { GroupNotFoundError, OverloadedError, PeerUnreachableError, isLoadFailure } from '../../base/errors.js'
-import { MAX_ASKED } from '../../util/constants.js'
-import type { GetRoute } from '../../rpc/wire/ask.js'
-import type { GroupState } from '../group-state.js'
-import type { KeyOwners } from '../peers.js'
+import { GroupNotFoundError, OverloadedError, PeerUnreachableError, isLoadFailure } from '../../base/errors.ts'
+import { MAX_ASKED } from '../../util/constants.ts'
+import type { GetRoute } from '../../rpc/wire/ask.ts'
+import type { GroupState } from '../group-state.ts'
+import type { KeyOwners } from '../peers.ts'
 
 /** One of the members that a get asks, one after the other. */
 export interface GetAttempt {

@@ -1,9 +1,9 @@
 // The flight of a get: what the callers of this node share while they wait for the value of a key.
 
-import { isTimeout } from '../../util/cancellation.js'
-import { Flight } from '../flights.js'
-import type { EarlierRemovals } from '../../invalidation/writes/open-writes.js'
-import type { MakeOffer } from '../turns/offer.js'
+import { isTimeout } from '../../util/cancellation.ts'
+import { Flight } from '../flights.ts'
+import type { EarlierRemovals } from '../../invalidation/writes/open-writes.ts'
+import type { MakeOffer } from '../turns/offer.ts'
 
 /**
  * A caller joins only flights of its own kind. A 'plain' flight only asks for a value. The callers of the other kinds

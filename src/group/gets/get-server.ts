@@ -1,19 +1,19 @@
 // Answers the gets of other members: what is in memory at once, and the rest when it is loaded, in the same round trip.
 
-import { Cancellation } from '../../util/cancellation.js'
-import { MAX_LOAD_WAIT, MAX_TIMEOUT } from '../../util/constants.js'
-import { nextAttempt, withoutLoader, type GetAttempt } from './failover.js'
-import { NOTHING, wasCached, type OnResult } from '../flights.js'
-import { RunFlight } from '../loads/load-flight.js'
-import { locationOf } from './locate.js'
-import { loadForOwner } from '../turns/remote-loaders.js'
-import type { ServedGet } from '../../rpc/answering/served-get.js'
-import { GET_ASKS, askFor, type GetAsk, type Purpose, type Value } from '../../rpc/wire/ask.js'
-import type { Turn } from '../../rpc/turns.js'
-import type { Content } from '../../memory/types.js'
-import type { GroupState } from '../group-state.js'
-import type { LoadRequest } from '../loads/load-request.js'
-import type { Loads } from '../loads/loads.js'
+import { Cancellation } from '../../util/cancellation.ts'
+import { MAX_LOAD_WAIT, MAX_TIMEOUT } from '../../util/constants.ts'
+import { nextAttempt, withoutLoader, type GetAttempt } from './failover.ts'
+import { NOTHING, wasCached, type OnResult } from '../flights.ts'
+import { RunFlight } from '../loads/load-flight.ts'
+import { locationOf } from './locate.ts'
+import { loadForOwner } from '../turns/remote-loaders.ts'
+import type { ServedGet } from '../../rpc/answering/served-get.ts'
+import { GET_ASKS, askFor, type GetAsk, type Purpose, type Value } from '../../rpc/wire/ask.ts'
+import type { Turn } from '../../rpc/turns.ts'
+import type { Content } from '../../memory/types.ts'
+import type { GroupState } from '../group-state.ts'
+import type { LoadRequest } from '../loads/load-request.ts'
+import type { Loads } from '../loads/loads.ts'
 
 export class GetServer<V> {
   private readonly group: GroupState<V>

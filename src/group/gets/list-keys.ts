@@ -7,13 +7,13 @@
 
 import { TimeoutError } from '@libp2p/interface'
 import { isDeepStrictEqual } from 'node:util'
-import { ConnectionLostError, GroupNotFoundError, PeerUnreachableError } from '../../base/errors.js'
-import { plainKey } from '../../base/variants.js'
-import { LIST, type ListQuestion, type ListedKeys } from '../../rpc/messages/read.js'
-import { pause, untilNextRound } from '../../util/clock.js'
-import { TICK } from '../../util/patience.js'
-import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
-import type { GroupState } from '../group-state.js'
+import { ConnectionLostError, GroupNotFoundError, PeerUnreachableError } from '../../base/errors.ts'
+import { plainKey } from '../../base/variants.ts'
+import { LIST, type ListQuestion, type ListedKeys } from '../../rpc/messages/read.ts'
+import { pause, untilNextRound } from '../../util/clock.ts'
+import { TICK } from '../../util/patience.ts'
+import { INVALIDATION_TIMEOUT } from '../../util/time-windows.ts'
+import type { GroupState } from '../group-state.ts'
 
 /** A listing remembers this many keys, so that it does not repeat them. */
 const MAX_REMEMBERED = 100_000

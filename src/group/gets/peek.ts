@@ -1,11 +1,11 @@
 // Reads a value from this member's memory alone, without counting a get.
 
-import { MISS } from '../../memory/group-memory.js'
-import { currentDependencies, noteRead } from '../tags/dependencies.js'
-import { decodeResult } from '../decode-result.js'
-import { classVariantOf } from './class-learner.js'
-import type { Entry } from '../../memory/types.js'
-import type { GroupState } from '../group-state.js'
+import { MISS } from '../../memory/group-memory.ts'
+import { currentDependencies, noteRead } from '../tags/dependencies.ts'
+import { decodeResult } from '../decode-result.ts'
+import { classVariantOf } from './class-learner.ts'
+import type { Entry } from '../../memory/types.ts'
+import type { GroupState } from '../group-state.ts'
 
 /** See {@link Group.peek}. */
 export function peek<V> (group: GroupState<V>, plain: string): V | undefined {

@@ -1,15 +1,15 @@
 // One request to one member, with its keys. The request receives the answers and watches for a stall, so a key costs
 // only its entry in the table of flights, where gets join it and removals detach it.
 
-import { inThisContext } from '../../base/tracing.js'
-import { remoteTurn, type Turn } from '../../rpc/turns.js'
-import { askFor, type Grant, type Purpose, type Value } from '../../rpc/wire/ask.js'
-import type { GetReceiver, SentGet } from '../../rpc/asking/pending-get.js'
-import type { SilenceLimit } from '../../rpc/asking/pending-request.js'
-import type { Lease } from '../../memory/lease.js'
-import type { GetAttempt } from './failover.js'
-import type { GetFlight } from './get-flight.js'
-import type { GroupState } from '../group-state.js'
+import { inThisContext } from '../../base/tracing.ts'
+import { remoteTurn, type Turn } from '../../rpc/turns.ts'
+import { askFor, type Grant, type Purpose, type Value } from '../../rpc/wire/ask.ts'
+import type { GetReceiver, SentGet } from '../../rpc/asking/pending-get.ts'
+import type { SilenceLimit } from '../../rpc/asking/pending-request.ts'
+import type { Lease } from '../../memory/lease.ts'
+import type { GetAttempt } from './failover.ts'
+import type { GetFlight } from './get-flight.ts'
+import type { GroupState } from '../group-state.ts'
 
 /** A flight for which a member had no usable answer. */
 export interface FailedRead {

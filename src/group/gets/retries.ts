@@ -9,16 +9,16 @@
 
 import {
   GroupNotFoundError, OwnerUnreachableError, PeerUnreachableError, isAnswer, isLoadFailure
-} from '../../base/errors.js'
-import { MAX_ASKED, VERDICTS_WITHIN } from '../../util/constants.js'
-import { NOTHING } from '../flights.js'
-import { NO_TURN } from '../turns/makers.js'
-import { MakeOffer } from '../turns/offer.js'
-import { isGone, nextAttempt, type GetAttempt } from './failover.js'
-import { GetFlight } from './get-flight.js'
-import { ageOf, type FailedRead, type RemoteRead } from './remote-read.js'
-import type { Turn } from '../../rpc/turns.js'
-import type { GroupState } from '../group-state.js'
+} from '../../base/errors.ts'
+import { MAX_ASKED, VERDICTS_WITHIN } from '../../util/constants.ts'
+import { NOTHING } from '../flights.ts'
+import { NO_TURN } from '../turns/makers.ts'
+import { MakeOffer } from '../turns/offer.ts'
+import { isGone, nextAttempt, type GetAttempt } from './failover.ts'
+import { GetFlight } from './get-flight.ts'
+import { ageOf, type FailedRead, type RemoteRead } from './remote-read.ts'
+import type { Turn } from '../../rpc/turns.ts'
+import type { GroupState } from '../group-state.ts'
 
 /** Milliseconds for which {@link Retries.fetchAfter} holds a request back. */
 const HOLD_BACK = 10

@@ -1,18 +1,18 @@
 // Queues and runs the calls of a loader, and hands each key its outcome. A call for many keys that throws is split, so
 // that one bad key does not fail the others.
 
-import { LoadError, UnknownArgumentsError, isLoadFailure } from '../../base/errors.js'
-import { LOAD, traced } from '../../base/tracing.js'
-import { Cancellation } from '../../util/cancellation.js'
-import { LoadQueue, type QueuedLoad } from './load-queue.js'
-import { LoadRun } from './load-run.js'
-import { NestedLoads } from './nested-loads.js'
-import type { Content } from '../../memory/types.js'
-import type { Enter } from '../../util/outside.js'
-import type { BackOff, LoadReason } from './back-off.js'
-import type { FlightResult, OnResult } from '../flights.js'
-import type { GroupState } from '../group-state.js'
-import type { RunFlight } from './load-flight.js'
+import { LoadError, UnknownArgumentsError, isLoadFailure } from '../../base/errors.ts'
+import { LOAD, traced } from '../../base/tracing.ts'
+import { Cancellation } from '../../util/cancellation.ts'
+import { LoadQueue, type QueuedLoad } from './load-queue.ts'
+import { LoadRun } from './load-run.ts'
+import { NestedLoads } from './nested-loads.ts'
+import type { Content } from '../../memory/types.ts'
+import type { Enter } from '../../util/outside.ts'
+import type { BackOff, LoadReason } from './back-off.ts'
+import type { FlightResult, OnResult } from '../flights.ts'
+import type { GroupState } from '../group-state.ts'
+import type { RunFlight } from './load-flight.ts'
 
 /** After a call throws, single keys probe whether the database is down. At most this many probes may fail in a row. */
 const MAX_PROBES = 5

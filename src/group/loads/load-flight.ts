@@ -1,12 +1,12 @@
 // The flights that produce a value. A load is the work on a key that this member stores; see loads.ts. A run calls a
 // loader or a maker in a turn, for a load that may be in another process.
 
-import { isTimeout, type Abortable } from '../../util/cancellation.js'
-import { MAX_WAITING_GETS } from '../../util/constants.js'
-import { Flight, type Wait, type Waiter } from '../flights.js'
-import type { QueuedLoad } from './load-queue.js'
-import type { Turn } from '../../rpc/turns.js'
-import type { TurnOrder } from '../turns/turn-order.js'
+import { isTimeout, type Abortable } from '../../util/cancellation.ts'
+import { MAX_WAITING_GETS } from '../../util/constants.ts'
+import { Flight, type Wait, type Waiter } from '../flights.ts'
+import type { QueuedLoad } from './load-queue.ts'
+import type { Turn } from '../../rpc/turns.ts'
+import type { TurnOrder } from '../turns/turn-order.ts'
 
 export class RunFlight<Kind extends string = 'run'> extends Flight<Kind> {
   /** Set while it waits for a slot, so that the loader has read nothing yet. */

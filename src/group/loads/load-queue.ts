@@ -7,10 +7,10 @@
 // are refused at once. An overload differs from a burst, and from a steady number of waiting callers, in that the queue
 // keeps growing or keeps refusing.
 
-import { MAX_LOAD_WAIT, MAX_QUEUED_LOADS, OVERLOADED_WAIT } from '../../util/constants.js'
-import { OverloadedError } from '../../base/errors.js'
-import type { CallBudget } from '../../base/call-budget.js'
-import type { Clock, Timer } from '../../util/clock.js'
+import { MAX_LOAD_WAIT, MAX_QUEUED_LOADS, OVERLOADED_WAIT } from '../../util/constants.ts'
+import { OverloadedError } from '../../base/errors.ts'
+import type { CallBudget } from '../../base/call-budget.ts'
+import type { Clock, Timer } from '../../util/clock.ts'
 
 /** The queue counts as overloaded when it has grown for twice this time, or has refused loads for this time. */
 const OVERLOAD_WINDOW = 1_000

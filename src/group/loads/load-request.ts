@@ -1,13 +1,13 @@
 // A request for a value that has to be loaded, and the rule for whether the outcome of a load answers it.
 
-import { isLoadFailure } from '../../base/errors.js'
-import { NOTHING, type FlightResult, type OnResult } from '../flights.js'
-import type { GroupState } from '../group-state.js'
-import type { Turn } from '../../rpc/turns.js'
-import type { GetMode } from '../../rpc/wire/ask.js'
-import type { Cancellation } from '../../util/cancellation.js'
-import type { LoadReason } from './back-off.js'
-import type { LoadFlight } from './load-flight.js'
+import { isLoadFailure } from '../../base/errors.ts'
+import { NOTHING, type FlightResult, type OnResult } from '../flights.ts'
+import type { GroupState } from '../group-state.ts'
+import type { Turn } from '../../rpc/turns.ts'
+import type { GetMode } from '../../rpc/wire/ask.ts'
+import type { Cancellation } from '../../util/cancellation.ts'
+import type { LoadReason } from './back-off.ts'
+import type { LoadFlight } from './load-flight.ts'
 
 /**
  * The ways in which a turn ends without an outcome for its waiters: nothing was tried, the attempt has failed, or the

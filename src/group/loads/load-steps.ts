@@ -1,22 +1,22 @@
 // The steps of a load: it takes the value from a previous owner or a replica if there is one, else has it made, and
 // then stores it. The loads of one tick begin together.
 
-import { OverloadedError, isLoadFailure } from '../../base/errors.js'
-import { FallbackLease, MomentaryLease, type Lease } from '../../memory/lease.js'
-import { rightAfter, within } from '../../util/clock.js'
-import { UNSET_TTL } from '../../util/constants.js'
-import { outsideButTraced } from '../../util/outside.js'
-import { detached } from '../../util/strings.js'
-import { NOTHING, type FlightResult } from '../flights.js'
-import { watchHolder } from '../turns/holders.js'
-import { loadAt } from '../turns/remote-loaders.js'
-import { LoadFlight } from './load-flight.js'
-import { FAILED, type LoadOrigin } from './load-request.js'
-import { OverdueLoads } from './overdue-loads.js'
-import type { GroupState } from '../group-state.js'
-import type { FetchedValues } from '../peers.js'
-import type { LoadTask } from './load-calls.js'
-import type { Loader } from './loader.js'
+import { OverloadedError, isLoadFailure } from '../../base/errors.ts'
+import { FallbackLease, MomentaryLease, type Lease } from '../../memory/lease.ts'
+import { rightAfter, within } from '../../util/clock.ts'
+import { UNSET_TTL } from '../../util/constants.ts'
+import { outsideButTraced } from '../../util/outside.ts'
+import { detached } from '../../util/strings.ts'
+import { NOTHING, type FlightResult } from '../flights.ts'
+import { watchHolder } from '../turns/holders.ts'
+import { loadAt } from '../turns/remote-loaders.ts'
+import { LoadFlight } from './load-flight.ts'
+import { FAILED, type LoadOrigin } from './load-request.ts'
+import { OverdueLoads } from './overdue-loads.ts'
+import type { GroupState } from '../group-state.ts'
+import type { FetchedValues } from '../peers.ts'
+import type { LoadTask } from './load-calls.ts'
+import type { Loader } from './loader.ts'
 
 /**
  * Milliseconds that a value loaded in place of the owner waits for its lease. If the owner's process has just died,

@@ -1,7 +1,7 @@
 // Warnings about a group's loader, each emitted once per process and group.
 
-import { show } from '../../base/errors.js'
-import { warnOnce } from '../../util/warnings.js'
+import { show } from '../../base/errors.ts'
+import { warnOnce } from '../../util/warnings.ts'
 
 /** @param problem - continues the sentence "the loader of group …" */
 export function warnOfLoader (code: string, group: string, problem: string): void {

@@ -4,17 +4,17 @@
 // The value is made by the loader, or by a request that offers to and gets the turn; see rpc/turns.ts. The rules for
 // waiting, removals and stale values are the same for both.
 
-import { inNextRound, rightAfter } from '../../util/clock.js'
-import { NOTHING, type FlightResult } from '../flights.js'
-import { grant } from '../turns/grant.js'
-import { watchHolder } from '../turns/holders.js'
-import { TurnOrder } from '../turns/turn-order.js'
-import { RELEASED, STALLED, isAnswered, mayTryItself, type LoadRequest } from './load-request.js'
-import { LoadSteps } from './load-steps.js'
-import { Loader } from './loader.js'
-import type { GroupState } from '../group-state.js'
-import type { LoadReason } from './back-off.js'
-import type { LoadFlight } from './load-flight.js'
+import { inNextRound, rightAfter } from '../../util/clock.ts'
+import { NOTHING, type FlightResult } from '../flights.ts'
+import { grant } from '../turns/grant.ts'
+import { watchHolder } from '../turns/holders.ts'
+import { TurnOrder } from '../turns/turn-order.ts'
+import { RELEASED, STALLED, isAnswered, mayTryItself, type LoadRequest } from './load-request.ts'
+import { LoadSteps } from './load-steps.ts'
+import { Loader } from './loader.ts'
+import type { GroupState } from '../group-state.ts'
+import type { LoadReason } from './back-off.ts'
+import type { LoadFlight } from './load-flight.ts'
 
 export class Loads<V> {
   readonly loader: Loader<V>

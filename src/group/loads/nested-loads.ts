@@ -4,12 +4,12 @@
 // 3. The loads of those keys wait for a slot, and all time out.
 // So a queued load that a running one waits for runs under the slot of that one, which lends it to one load at a time.
 
-import { BLOCKERS, type KeyOfGroup } from '../../rpc/messages/read.js'
-import { DEFAULT_MAX_CONCURRENT_LOADS } from '../../util/constants.js'
-import { isWaiting, type WatchedLoad } from './cycle-detector.js'
-import type { Timer } from '../../util/clock.js'
-import type { GroupState } from '../group-state.js'
-import type { LoadQueue, QueuedLoad } from './load-queue.js'
+import { BLOCKERS, type KeyOfGroup } from '../../rpc/messages/read.ts'
+import { DEFAULT_MAX_CONCURRENT_LOADS } from '../../util/constants.ts'
+import { isWaiting, type WatchedLoad } from './cycle-detector.ts'
+import type { Timer } from '../../util/clock.ts'
+import type { GroupState } from '../group-state.ts'
+import type { LoadQueue, QueuedLoad } from './load-queue.ts'
 
 /** While loads are queued, searches follow each other after 1, 2, 4 … milliseconds, up to this. */
 const MAX_INTERVAL = 256

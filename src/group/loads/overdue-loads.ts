@@ -7,11 +7,11 @@
 // a load is slower than usual, so it is repeated only if its result is known to be removed already.
 
 import { AbortError } from '@libp2p/interface'
-import { outside } from '../../util/outside.js'
-import type { Timer } from '../../util/clock.js'
-import type { BackOff } from './back-off.js'
-import type { GroupState } from '../group-state.js'
-import type { LoadFlight } from './load-flight.js'
+import { outside } from '../../util/outside.ts'
+import type { Timer } from '../../util/clock.ts'
+import type { BackOff } from './back-off.ts'
+import type { GroupState } from '../group-state.ts'
+import type { LoadFlight } from './load-flight.ts'
 
 /** A load is overdue after max(MIN_OVERDUE_TIME, OVERDUE_FACTOR · the typical load time) milliseconds. */
 const MIN_OVERDUE_TIME = 1_500

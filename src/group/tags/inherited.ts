@@ -2,10 +2,10 @@
 
 import {
   anyKeyDependency, familyDependency, isDependency, kindAndSourceOf, kindOf, sourceOf
-} from '../../base/dependencies.js'
-import { MAX_TAGS } from '../../util/constants.js'
-import { ANY_TAG } from '../../util/reserved-tags.js'
-import type { Reads } from './reads.js'
+} from '../../base/dependencies.ts'
+import { MAX_TAGS } from '../../util/constants.ts'
+import { ANY_TAG } from '../../util/reserved-tags.ts'
+import type { Reads } from './reads.ts'
 
 export class Inherited {
   /** Groups, versions, families and ANY_TAG, which cannot collapse. */

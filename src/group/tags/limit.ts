@@ -1,13 +1,13 @@
 // Keeps the tags and dependencies of a value within the limit of the wire format.
 
-import { familyDependency, isDependency, kindOf } from '../../base/dependencies.js'
-import { show } from '../../base/errors.js'
-import { MAX_TAGS } from '../../util/constants.js'
-import { ANY_TAG, BRIEF_TAG } from '../../util/reserved-tags.js'
-import { warnOnce } from '../../util/warnings.js'
-import { warnOfLoader } from '../loads/loader-warnings.js'
-import type { Dependencies } from './dependencies.js'
-import type { GroupState } from '../group-state.js'
+import { familyDependency, isDependency, kindOf } from '../../base/dependencies.ts'
+import { show } from '../../base/errors.ts'
+import { MAX_TAGS } from '../../util/constants.ts'
+import { ANY_TAG, BRIEF_TAG } from '../../util/reserved-tags.ts'
+import { warnOnce } from '../../util/warnings.ts'
+import { warnOfLoader } from '../loads/loader-warnings.ts'
+import type { Dependencies } from './dependencies.ts'
+import type { GroupState } from '../group-state.ts'
 
 /**
  * Each key of a run inherits all that the run has read. So that its memory does not grow with the square of its keys,

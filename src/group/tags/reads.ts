@@ -1,7 +1,7 @@
 // What this process knows about the reads of one group: whether its values have tags, and which groups its loads read.
 // A writer needs that to decide whether it may use a cached value; see api/memoize-in-write.ts.
 
-import { anyKeyDependency, groupDependency } from '../../base/dependencies.js'
+import { anyKeyDependency, groupDependency } from '../../base/dependencies.ts'
 
 interface ReadGroup {
   readonly name: string

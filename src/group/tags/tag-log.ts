@@ -2,7 +2,7 @@
 // logs the tags that are removed while it has flights, and a result looks its own tags up. The table's serials order
 // these removals and the starts of its flights.
 
-import type { Effect } from '../../invalidation/dependents.js'
+import type { Effect } from '../../invalidation/dependents.ts'
 
 interface LoggedTag {
   /** The serials of its removals and expiries, ascending. Of those between two starts, only the first is listed. */

@@ -3,7 +3,7 @@
 // 1. Two lists have the keys X and Y. One gets the turn of X, the other that of Y.
 // 2. Each waits for the answer to its other key before it loads.
 
-import type { Clock, Timer } from '../../util/clock.js'
+import type { Clock, Timer } from '../../util/clock.ts'
 
 export class Gathering {
   private readonly clock: Clock

@@ -1,12 +1,12 @@
 // The owner's side of a turn: a load whose value a request makes. The request's side is in makers.ts.
 
-import { isVariant } from '../../base/variants.js'
-import { MAX_TAGS, UNSET_TTL } from '../../util/constants.js'
-import { FAILED, RELEASED, type LoadRequest } from '../loads/load-request.js'
-import { jittered } from '../loads/load-run.js'
-import type { GroupState } from '../group-state.js'
-import type { LoadSteps } from '../loads/load-steps.js'
-import type { Turn } from '../../rpc/turns.js'
+import { isVariant } from '../../base/variants.ts'
+import { MAX_TAGS, UNSET_TTL } from '../../util/constants.ts'
+import { FAILED, RELEASED, type LoadRequest } from '../loads/load-request.ts'
+import { jittered } from '../loads/load-run.ts'
+import type { GroupState } from '../group-state.ts'
+import type { LoadSteps } from '../loads/load-steps.ts'
+import type { Turn } from '../../rpc/turns.ts'
 
 /** Starts a load whose value the request makes. */
 export function grant<V> (

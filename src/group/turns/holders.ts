@@ -1,9 +1,9 @@
 // Takes a turn away from a holder that may never bring a value.
 
-import { RELEASED, STALLED } from '../loads/load-request.js'
-import type { Removal } from '../../base/removal.js'
-import type { GroupState } from '../group-state.js'
-import type { LoadFlight } from '../loads/load-flight.js'
+import { RELEASED, STALLED } from '../loads/load-request.ts'
+import type { Removal } from '../../base/removal.ts'
+import type { GroupState } from '../group-state.ts'
+import type { LoadFlight } from '../loads/load-flight.ts'
 
 /** Passes a turn on if its holder stalls while another member waits for the value. */
 export function watchHolder<V> (group: GroupState<V>, flight: LoadFlight, asker: string | undefined): void {

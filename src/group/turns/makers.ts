@@ -1,17 +1,17 @@
 // Makes a value in this process when one of its gets has the turn; see rpc/turns.ts. The maker is a memoized function,
 // a closure of `getOrSet`, the holder of a claim, or the group's loader with `loadAt: 'caller'`.
 
-import { LoadError, isAnswer } from '../../base/errors.js'
-import { inNextRound, type Clock } from '../../util/clock.js'
-import { NOTHING, resultOf, type FlightResult } from '../flights.js'
-import { RunFlight } from '../loads/load-flight.js'
-import { isForAnother, noteThrown } from './read-once.js'
-import { fetchPrevious, fetchStale } from './stale-values.js'
-import type { Turn } from '../../rpc/turns.js'
-import type { GetFlight } from '../gets/get-flight.js'
-import type { GroupState } from '../group-state.js'
-import type { Loader } from '../loads/loader.js'
-import type { Candidate, MakeOffer, Taker } from './offer.js'
+import { LoadError, isAnswer } from '../../base/errors.ts'
+import { inNextRound, type Clock } from '../../util/clock.ts'
+import { NOTHING, resultOf, type FlightResult } from '../flights.ts'
+import { RunFlight } from '../loads/load-flight.ts'
+import { isForAnother, noteThrown } from './read-once.ts'
+import { fetchPrevious, fetchStale } from './stale-values.ts'
+import type { Turn } from '../../rpc/turns.ts'
+import type { GetFlight } from '../gets/get-flight.ts'
+import type { GroupState } from '../group-state.ts'
+import type { Loader } from '../loads/loader.ts'
+import type { Candidate, MakeOffer, Taker } from './offer.ts'
 
 /** A flight fails with this if its outcome is only for the caller of one maker. */
 export class Unshared {

@@ -1,11 +1,11 @@
 // What a get carries if its caller can make the value. See makers.ts for what happens when it has the turn.
 
-import { outsideButTraced, thisContext, type Enter } from '../../util/outside.js'
-import type { Inference } from '../../base/context-option.js'
-import type { LoadContext } from '../../base/types/group.js'
-import type { Turn } from '../../rpc/turns.js'
-import type { Purpose } from '../../rpc/wire/ask.js'
-import type { Gathering } from './gathering.js'
+import { outsideButTraced, thisContext, type Enter } from '../../util/outside.ts'
+import type { Inference } from '../../base/context-option.ts'
+import type { LoadContext } from '../../base/types/group.ts'
+import type { Turn } from '../../rpc/turns.ts'
+import type { Purpose } from '../../rpc/wire/ask.ts'
+import type { Gathering } from './gathering.ts'
 
 /** A caller's way to make a missing value. Its ttl and tags apply unless `make` sets others. */
 export interface Maker<V> {

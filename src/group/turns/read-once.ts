@@ -2,7 +2,7 @@
 // the caller whose function threw one may get it. Those who waited for that function run their own.
 
 import { Socket } from 'node:net'
-import { LoadError } from '../../base/errors.js'
+import { LoadError } from '../../base/errors.ts'
 
 /** Deep enough for the stream in `error.cause.response.data`. */
 const MAX_DEPTH = 3

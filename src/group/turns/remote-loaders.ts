@@ -3,14 +3,14 @@
 
 import {
   GroupNotFoundError, OverloadedError, PeerUnreachableError, isLoadFailure, messageOf
-} from '../../base/errors.js'
-import { MAX_ASKED } from '../../util/constants.js'
-import { outsideButTraced } from '../../util/outside.js'
-import { NOTHING, type FlightResult } from '../flights.js'
-import { fetchPrevious } from './stale-values.js'
-import type { GroupState } from '../group-state.js'
-import type { LoadFlight, RunFlight } from '../loads/load-flight.js'
-import type { Loader } from '../loads/loader.js'
+} from '../../base/errors.ts'
+import { MAX_ASKED } from '../../util/constants.ts'
+import { outsideButTraced } from '../../util/outside.ts'
+import { NOTHING, type FlightResult } from '../flights.ts'
+import { fetchPrevious } from './stale-values.ts'
+import type { GroupState } from '../group-state.ts'
+import type { LoadFlight, RunFlight } from '../loads/load-flight.ts'
+import type { Loader } from '../loads/loader.ts'
 
 /**
  * Gives the turn of a load to the first of `members` that takes it.

@@ -1,10 +1,10 @@
 // Fetches an owner's stale value for the member that renews it.
 
-import { inNextRound } from '../../util/clock.js'
-import type { Value } from '../../rpc/wire/ask.js'
-import type { Flight, FlightResult } from '../flights.js'
-import type { GroupState } from '../group-state.js'
-import type { LoadTask } from '../loads/load-calls.js'
+import { inNextRound } from '../../util/clock.ts'
+import type { Value } from '../../rpc/wire/ask.ts'
+import type { Flight, FlightResult } from '../flights.ts'
+import type { GroupState } from '../group-state.ts'
+import type { LoadTask } from '../loads/load-calls.ts'
 
 /**
  * Fetches a loader's `previous`. It is withheld if the value is removed while the load waits for a slot, and after any

@@ -7,7 +7,7 @@
 // It must have a longer timeout, and comes before the newest, or it would wait forever among callers with short
 // timeouts. offer.ts chooses among the callers of one request.
 
-import { rightAfter } from '../../util/clock.js'
+import { rightAfter } from '../../util/clock.ts'
 
 export class TurnOrder {
   private readonly holderSince: number

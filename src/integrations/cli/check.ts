@@ -1,11 +1,11 @@
 // The command `check`: says once whether the cluster is healthy, for scripts and probes.
 
-import { escaped } from '../../util/text.js'
-import { HIGH_DELAY, WARM_UP } from '../http-server/dashboard/health.js'
-import { CLIENT_FLAGS, clientOf } from './client.js'
-import { jsonOf, reasonsOf } from './terminal.js'
-import type { MemberSummary } from '../http-server/dashboard/snapshot.js'
-import type { Command } from './command.js'
+import { escaped } from '../../util/text.ts'
+import { HIGH_DELAY, WARM_UP } from '../http-server/dashboard/health.ts'
+import { CLIENT_FLAGS, clientOf } from './client.ts'
+import { jsonOf, reasonsOf } from './terminal.ts'
+import type { MemberSummary } from '../http-server/dashboard/snapshot.ts'
+import type { Command } from './command.ts'
 
 /**
  * How many snapshots, one per second, the check waits for. A member that has reported nothing by then is frozen or cut

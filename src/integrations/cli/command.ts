@@ -1,6 +1,6 @@
 // What a command of the command line consists of, and what it gets from its process.
 
-import type { Env, Flag, FlagValues } from '../../base/config/flags.js'
+import type { Env, Flag, FlagValues } from '../../base/config/flags.ts'
 
 export interface Parsed {
   readonly flags: FlagValues

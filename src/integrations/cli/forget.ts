@@ -1,10 +1,10 @@
 // The command `forget`: empties the folder that keeps values across a restart of the whole cluster.
 
-import { escaped } from '../../util/text.js'
+import { escaped } from '../../util/text.ts'
 import { plural } from '../http-server/page/format.js'
-import { CliError } from './cli-error.js'
-import { jsonOf } from './terminal.js'
-import type { Command } from './command.js'
+import { CliError } from './cli-error.ts'
+import { jsonOf } from './terminal.ts'
+import type { Command } from './command.ts'
 
 export const forget: Command = {
   name: 'forget',
@@ -14,7 +14,7 @@ export const forget: Command = {
   flags: { json: { help: 'print JSON' } },
   async run ({ args: [folder = ''], flags }, shell) {
     // imported here, so that the other commands start fast
-    const { deleteSavedValues } = await import('../internals.js')
+    const { deleteSavedValues } = await import('../internals.ts')
     const processes = await deleteSavedValues(folder).catch(({ code, message }: NodeJS.ErrnoException) => {
       throw new CliError(`forget: ${message}`, code === 'ENOENT' || code === 'ENOTDIR' ? 2 : 1)
     })

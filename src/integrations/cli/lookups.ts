@@ -1,9 +1,9 @@
 // Asks what the cluster has in memory, without loading anything.
 
 import { pathOf } from '../http-server/page/events.js'
-import { CliError } from './cli-error.js'
+import { CliError } from './cli-error.ts'
 import type { Missing } from '../http-server/page/format.js'
-import type { Client } from './client.js'
+import type { Client } from './client.ts'
 
 export interface NamedMember { displayName: string, peerId: string }
 

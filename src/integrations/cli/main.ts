@@ -2,8 +2,8 @@
 // The program `groupcache`: connects the command line to this process's signals, keyboard and output.
 
 import { constants } from 'node:os'
-import { stopListener } from '../../util/signals.js'
-import { run } from './run.js'
+import { stopListener } from '../../util/signals.ts'
+import { run } from './run.ts'
 
 const interrupt = new AbortController()
 const onSignal = stopListener(

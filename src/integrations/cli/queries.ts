@@ -1,18 +1,18 @@
 // The commands that query or change the cache through a running member.
 
-import { escaped } from '../../util/text.js'
-import { bodyAsJson } from '../http-server/envelope.js'
-import { MAX_LISTED_KEYS } from '../../util/constants.js'
+import { escaped } from '../../util/text.ts'
+import { bodyAsJson } from '../http-server/envelope.ts'
+import { MAX_LISTED_KEYS } from '../../util/constants.ts'
 import { pathOf } from '../http-server/page/events.js'
 import { NONE, duration, percent, plural, size, whyMissing } from '../http-server/page/format.js'
-import { CliError } from './cli-error.js'
-import { CLIENT_FLAGS, clientOf } from './client.js'
+import { CliError } from './cli-error.ts'
+import { CLIENT_FLAGS, clientOf } from './client.ts'
 import {
   checkQuotes, findTagged, hasKey, hasTag, locateKey, type Inspection, type KeyLocation, type NamedMember
-} from './lookups.js'
-import { jsonOf, table } from './terminal.js'
-import type { MemberView } from '../http-server/dashboard/snapshot.js'
-import type { Command, Parsed } from './command.js'
+} from './lookups.ts'
+import { jsonOf, table } from './terminal.ts'
+import type { MemberView } from '../http-server/dashboard/snapshot.ts'
+import type { Command, Parsed } from './command.ts'
 
 const CALL_KEYS = 'The key of a memoized function is its arguments as JSON, such as 7 or \'"ada"\'.'
 const HIDDEN_KEY = "(hidden: see the server's options groups and showValues)"

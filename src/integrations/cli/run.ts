@@ -1,16 +1,16 @@
 // The command line: finds the command, parses its flags, and turns a failure into one line and an exit code.
 
 import { parseArgs } from 'node:util'
-import { messageOf } from '../../base/errors.js'
-import { escaped } from '../../util/text.js'
+import { messageOf } from '../../base/errors.ts'
+import { escaped } from '../../util/text.ts'
 import VERSION from '../../util/version.js'
-import { check } from './check.js'
-import { CliError } from './cli-error.js'
-import { forget } from './forget.js'
-import { clear, get, inspect, keys, members, owner, remove, status } from './queries.js'
-import { serve, store } from './serve.js'
-import { top } from './top.js'
-import type { Command, Parsed, Shell } from './command.js'
+import { check } from './check.ts'
+import { CliError } from './cli-error.ts'
+import { forget } from './forget.ts'
+import { clear, get, inspect, keys, members, owner, remove, status } from './queries.ts'
+import { serve, store } from './serve.ts'
+import { top } from './top.ts'
+import type { Command, Parsed, Shell } from './command.ts'
 
 const COMMANDS = [serve, store, check, top, status, members, get, keys, inspect, owner, remove, clear, forget]
 const HELP_FLAG: Command['flags'] = { help: { short: 'h', help: 'show this help' } }

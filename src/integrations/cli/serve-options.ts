@@ -1,13 +1,13 @@
 // Turns the flags, the environment and the config file of `serve` into options for a member and its HTTP server.
 
-import { Config } from '../../base/config/config.js'
-import { SERVE_FLAGS, STORE_FLAGS } from '../../base/config/flags.js'
-import { defined } from '../../base/validation.js'
-import { checkDiscovery, defaultListen, optionsOf } from '../internals.js'
-import { CliError } from './cli-error.js'
-import type { GroupcacheOptions } from '../../base/types/groupcache.js'
-import type { HttpServerGroup, HttpServerOptions } from '../http-server/options.js'
-import type { Parsed, Shell } from './command.js'
+import { Config } from '../../base/config/config.ts'
+import { SERVE_FLAGS, STORE_FLAGS } from '../../base/config/flags.ts'
+import { defined } from '../../base/validation.ts'
+import { checkDiscovery, defaultListen, optionsOf } from '../internals.ts'
+import { CliError } from './cli-error.ts'
+import type { GroupcacheOptions } from '../../base/types/groupcache.ts'
+import type { HttpServerGroup, HttpServerOptions } from '../http-server/options.ts'
+import type { Parsed, Shell } from './command.ts'
 
 interface ServeOptions {
   node: GroupcacheOptions

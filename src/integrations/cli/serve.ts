@@ -2,9 +2,9 @@
 // values of all groups.
 
 import { once } from 'node:events'
-import { SERVE_FLAGS, STORE_FLAGS } from '../../base/config/flags.js'
-import { CliError } from './cli-error.js'
-import type { Command, Parsed, Shell } from './command.js'
+import { SERVE_FLAGS, STORE_FLAGS } from '../../base/config/flags.ts'
+import { CliError } from './cli-error.ts'
+import type { Command, Parsed, Shell } from './command.ts'
 
 const SOURCES = 'Each option may also be set in the environment (--http-port is GROUPCACHE_HTTP_PORT; separate lists ' +
   'with commas)\nor in the file of --config. Flags take precedence, then the environment.'
@@ -27,15 +27,15 @@ export const store: Command = {
 
 async function runMember ({ flags }: Parsed, { env, print, signal }: Shell, isStore = false): Promise<void> {
   // imported here, so that the other commands start fast
-  const { serveOptions } = await import('./serve-options.js')
+  const { serveOptions } = await import('./serve-options.ts')
   const { node, http } = serveOptions(flags, env, isStore)
   const [{ createGroupcache }, { createHttpServer }, { prometheusMetrics }, { register }] = await Promise.all([
-    import('../../index.js'),
-    import('../http-server/index.js'),
+    import('../../index.ts'),
+    import('../http-server/index.ts'),
     import('@libp2p/prometheus-metrics'),
     import('prom-client')
   ])
-  const { IS_COMMAND } = await import('../internals.js')
+  const { IS_COMMAND } = await import('../internals.ts')
   const member = { ...node, metrics: prometheusMetrics(), [IS_COMMAND]: true }
   const cache = await createGroupcache(member)
   try {

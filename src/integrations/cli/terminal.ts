@@ -1,7 +1,7 @@
 // Lays out text for a terminal: tables, JSON, wrapped lines, and the reasons of a verdict.
 
-import { escaped, truncated } from '../../util/text.js'
-import type { Verdict } from '../http-server/dashboard/verdict.js'
+import { escaped, truncated } from '../../util/text.ts'
+import type { Verdict } from '../http-server/dashboard/verdict.ts'
 
 /** The width of the output, in columns. */
 export const WIDTH = 100

@@ -3,7 +3,7 @@
 import { getMimeType } from 'hono/utils/mime'
 import FILES from './page-files.js'
 import type { Hono } from 'hono'
-import type { ServerEnv } from './context.js'
+import type { ServerEnv } from './context.ts'
 
 /** The page loads nothing from elsewhere, runs nothing inline, and never turns strings into HTML. */
 const POLICY = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:; " +

@@ -1,7 +1,7 @@
 // Evaluates conditional requests and ranges (RFC 9110 §13 and §14).
 
-import { valueOf, type Fields } from './headers.js'
-import { parseDate, type Head } from './origin/freshness.js'
+import { valueOf, type Fields } from './headers.ts'
+import { parseDate, type Head } from './origin/freshness.ts'
 
 /** Whether the client has the body already: by `If-None-Match`, else by `If-Modified-Since`. */
 export function isNotModified (request: Fields, { headers, storedAt }: Head): boolean {

@@ -2,10 +2,10 @@
 
 import type { HttpBindings } from '@hono/node-server'
 import type { Context } from 'hono'
-import type { Group } from '../../base/types/group.js'
-import type { LocalStatus } from './dashboard/local-status.js'
-import type { ServerSettings } from './options.js'
-import type { ServedGroup } from './served-group.js'
+import type { Group } from '../../base/types/group.ts'
+import type { LocalStatus } from './dashboard/local-status.ts'
+import type { ServerSettings } from './options.ts'
+import type { ServedGroup } from './served-group.ts'
 
 export interface ServerEnv { Bindings: HttpBindings }
 export type RequestContext = Context<ServerEnv>

@@ -7,8 +7,8 @@
 // The JSON has the headers by name, and notes under ''. Forms 1 and 2 are read alike: a folder may hold both.
 
 import { isUtf8 } from 'node:buffer'
-import { bufferOf } from '../../util/bytes.js'
-import { isEndToEnd, isFieldValue, type Fields } from './headers.js'
+import { bufferOf } from '../../util/bytes.ts'
+import { isEndToEnd, isFieldValue, type Fields } from './headers.ts'
 
 export interface Times {
   /**

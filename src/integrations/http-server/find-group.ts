@@ -1,10 +1,10 @@
 // Finds the group that a request names.
 
-import { HTTP_SERVER_GROUPS } from '../../util/constants.js'
-import { HttpError } from './http-error.js'
-import { applicationGroup, type ServedGroup } from './served-group.js'
-import type { InternalCache } from '../internals.js'
-import type { ServerState } from './context.js'
+import { HTTP_SERVER_GROUPS } from '../../util/constants.ts'
+import { HttpError } from './http-error.ts'
+import { applicationGroup, type ServedGroup } from './served-group.ts'
+import type { InternalCache } from '../internals.ts'
+import type { ServerState } from './context.ts'
 
 /** The most groups that an error names. */
 const MAX_LISTED = 30

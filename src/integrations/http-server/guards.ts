@@ -3,12 +3,12 @@
 import { bodyLimit } from 'hono/body-limit'
 import { hash, timingSafeEqual } from 'node:crypto'
 import { isIP } from 'node:net'
-import { ASSET_PATHS } from './assets.js'
-import { HttpError } from './http-error.js'
-import { isOwnHost, type ServerSettings } from './options.js'
-import { RateLimit } from './rate-limit.js'
+import { ASSET_PATHS } from './assets.ts'
+import { HttpError } from './http-error.ts'
+import { isOwnHost, type ServerSettings } from './options.ts'
+import { RateLimit } from './rate-limit.ts'
 import type { MiddlewareHandler } from 'hono'
-import type { RequestContext, ServerEnv } from './context.js'
+import type { RequestContext, ServerEnv } from './context.ts'
 
 /** How many wrong tokens one address may send per second. */
 const WRONG_TOKENS = 10

@@ -2,8 +2,8 @@
 
 import { parseAccept } from 'hono/utils/accept'
 import { isUtf8 } from 'node:buffer'
-import { isLongTag } from '../../base/validation.js'
-import { MAX_TAGS } from '../../util/constants.js'
+import { isLongTag } from '../../base/validation.ts'
+import { MAX_TAGS } from '../../util/constants.ts'
 import type { IncomingMessage } from 'node:http'
 
 /** Headers by lower-case name. Only `set-cookie` has several values. */

@@ -12,6 +12,6 @@
  * ```
  */
 
-export { createHttpServer } from './server.js'
-export type { HttpServerGroup, HttpServerOptions } from './options.js'
-export type { HttpServer } from './server.js'
+export { createHttpServer } from './server.ts'
+export type { HttpServerGroup, HttpServerOptions } from './options.ts'
+export type { HttpServer } from './server.ts'

@@ -1,9 +1,9 @@
 // Reads the JSON body of a request. The limit on its bytes is not enough: parsed, `{},` takes twenty times its length.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { MAX_REMOVED_TAGS } from '../../util/constants.js'
-import { HttpError } from './http-error.js'
-import type { RequestContext } from './context.js'
+import { MAX_REMOVED_TAGS } from '../../util/constants.ts'
+import { HttpError } from './http-error.ts'
+import type { RequestContext } from './context.ts'
 
 /** Items of arrays and objects in one body, at any depth. It leaves room for the longest list of tags. */
 const MAX_ITEMS = 2 * MAX_REMOVED_TAGS

@@ -1,9 +1,9 @@
 // Finds the members that have a key which somebody has typed. A shell drops the quotes of a memoized function's key.
 
-import { messageOf } from '../../base/errors.js'
-import { checkCallKey, spellingsOf } from '../internals.js'
-import type { Located } from '../../base/types/group.js'
-import type { KeyRequest } from './context.js'
+import { messageOf } from '../../base/errors.ts'
+import { checkCallKey, spellingsOf } from '../internals.ts'
+import type { Located } from '../../base/types/group.ts'
+import type { KeyRequest } from './context.ts'
 
 export interface LocatedKey extends Located {
   /** The spelling that was found, or else the key as it was typed. */

@@ -1,9 +1,9 @@
 // Checks the options of the HTTP server, and fills in their defaults.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { checkTemplate } from './origin/origin-urls.js'
-import { MAX_PORT, MAX_VALUE_BYTES } from '../../util/constants.js'
-import { show } from '../../base/errors.js'
+import { checkTemplate } from './origin/origin-urls.ts'
+import { MAX_PORT, MAX_VALUE_BYTES } from '../../util/constants.ts'
+import { show } from '../../base/errors.ts'
 import {
   booleanOption,
   durationOption,
@@ -15,11 +15,11 @@ import {
   optionsObject,
   refuse,
   sizeOption
-} from '../../base/validation.js'
-import type { InternalCache } from '../internals.js'
-import type { Lifetimes } from './origin/freshness.js'
-import type { Duration, Group, Size } from '../../base/types/group.js'
-import type { Groupcache } from '../../base/types/groupcache.js'
+} from '../../base/validation.ts'
+import type { InternalCache } from '../internals.ts'
+import type { Lifetimes } from './origin/freshness.ts'
+import type { Duration, Group, Size } from '../../base/types/group.ts'
+import type { Groupcache } from '../../base/types/groupcache.ts'
 
 /**
  * The options of a group that the HTTP server creates, as a value of the option `groups`. Every member has to serve it

@@ -3,10 +3,10 @@
 import { expandIPv6 } from 'hono/utils/ipaddr'
 import { LRUCache } from 'lru-cache'
 import { isIPv6 } from 'node:net'
-import { LeakyCount } from '../../util/leaky-count.js'
-import { addressOf } from './headers.js'
-import { HttpError } from './http-error.js'
-import type { RequestContext } from './context.js'
+import { LeakyCount } from '../../util/leaky-count.ts'
+import { addressOf } from './headers.ts'
+import { HttpError } from './http-error.ts'
+import type { RequestContext } from './context.ts'
 
 /** How many clients are tracked at a time. A client that was evicted starts from zero. */
 const MAX_CLIENTS = 10_000

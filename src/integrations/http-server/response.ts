@@ -1,13 +1,13 @@
 // Builds the response to a client from a stored or forwarded one: its cache headers, a 304, or a range.
 
-import { isNotModified, rangeOf } from './conditions.js'
-import { BODILESS, MAX_STATUS } from './envelope.js'
-import { valueOf } from './headers.js'
-import { endBody, streamOf } from './origin/body.js'
-import { MAX_SECONDS } from './origin/freshness.js'
-import type { KeyRequest } from './context.js'
-import type { ProxyResponse } from './origin/origin-group.js'
-import type { OriginRequest } from './origin/request.js'
+import { isNotModified, rangeOf } from './conditions.ts'
+import { BODILESS, MAX_STATUS } from './envelope.ts'
+import { valueOf } from './headers.ts'
+import { endBody, streamOf } from './origin/body.ts'
+import { MAX_SECONDS } from './origin/freshness.ts'
+import type { KeyRequest } from './context.ts'
+import type { ProxyResponse } from './origin/origin-group.ts'
+import type { OriginRequest } from './origin/request.ts'
 
 export function respond ({ c, served, key }: KeyRequest, request: OriginRequest, response: ProxyResponse): Response {
   const { status, body } = response

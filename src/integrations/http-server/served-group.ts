@@ -1,13 +1,13 @@
 // A group as the handlers see it. Its values are responses of an HTTP origin, bodies that clients have put, or values
 // of the application itself.
 
-import { DEFAULT_MAX_BYTES, MAX_VALUE_BYTES } from '../../util/constants.js'
-import { bytes } from '../../index.js'
-import { EMPTY, EnvelopeError, decodeEnvelope, encodeEnvelope, envelopeTimes, type Envelope } from './envelope.js'
-import { OriginGroup, observedGet, type ProxyResponse } from './origin/origin-group.js'
-import type { Group } from '../../base/types/group.js'
-import type { ServedGroupSettings, ServerSettings } from './options.js'
-import type { AskOrigin, OriginRequest } from './origin/request.js'
+import { DEFAULT_MAX_BYTES, MAX_VALUE_BYTES } from '../../util/constants.ts'
+import { bytes } from '../../index.ts'
+import { EMPTY, EnvelopeError, decodeEnvelope, encodeEnvelope, envelopeTimes, type Envelope } from './envelope.ts'
+import { OriginGroup, observedGet, type ProxyResponse } from './origin/origin-group.ts'
+import type { Group } from '../../base/types/group.ts'
+import type { ServedGroupSettings, ServerSettings } from './options.ts'
+import type { AskOrigin, OriginRequest } from './origin/request.ts'
 
 export interface ServedGroup {
   group: Group<unknown>

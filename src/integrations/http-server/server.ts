@@ -4,10 +4,10 @@ import { serve } from '@hono/node-server'
 import { once } from 'node:events'
 import { Server as NetServer, type AddressInfo } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createApp, type HttpApp } from './app.js'
-import { serverSettings, type HttpServerOptions } from './options.js'
+import { createApp, type HttpApp } from './app.ts'
+import { serverSettings, type HttpServerOptions } from './options.ts'
 import type { Server, ServerResponse } from 'node:http'
-import type { Group } from '../../base/types/group.js'
+import type { Group } from '../../base/types/group.ts'
 
 /** What {@link createHttpServer} returns. */
 export interface HttpServer {

@@ -1,18 +1,18 @@
 // Handles a request for the value of one key: GET, PUT and DELETE, and other methods, which go to the origin.
 
 import { hash } from 'node:crypto'
-import { mayChange } from './conditions.js'
-import { mayShowKeys } from './dashboard/private-keys.js'
-import { encodeEnvelope } from './envelope.js'
-import { endToEnd, tagsOf, throughProxy, valueOf } from './headers.js'
-import { HttpError } from './http-error.js'
-import { isOwnHost } from './options.js'
-import { directivesOf, duration, parseDate } from './origin/freshness.js'
-import { sendInterim } from './origin/interim.js'
-import { respond } from './response.js'
-import { getResponse } from './served-group.js'
-import type { GroupRequest, KeyRequest } from './context.js'
-import type { OriginRequest } from './origin/request.js'
+import { mayChange } from './conditions.ts'
+import { mayShowKeys } from './dashboard/private-keys.ts'
+import { encodeEnvelope } from './envelope.ts'
+import { endToEnd, tagsOf, throughProxy, valueOf } from './headers.ts'
+import { HttpError } from './http-error.ts'
+import { isOwnHost } from './options.ts'
+import { directivesOf, duration, parseDate } from './origin/freshness.ts'
+import { sendInterim } from './origin/interim.ts'
+import { respond } from './response.ts'
+import { getResponse } from './served-group.ts'
+import type { GroupRequest, KeyRequest } from './context.ts'
+import type { OriginRequest } from './origin/request.ts'
 
 /** Headers of a PUT that are stored with its body. */
 const BODY_HEADERS = /^content-(?!length|range|security)/

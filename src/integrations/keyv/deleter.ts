@@ -1,9 +1,9 @@
 // Removes keys, and reports whether they had values, as Keyv expects. A removal does not tell that, so the owners are
 // asked just before it. Those questions never delay the removal, or make it fail.
 
-import { nextRound } from '../../util/clock.js'
-import { MAX_BATCH_KEYS } from '../../util/constants.js'
-import type { InternalGroup } from '../internals.js'
+import { nextRound } from '../../util/clock.ts'
+import { MAX_BATCH_KEYS } from '../../util/constants.ts'
+import type { InternalGroup } from '../internals.ts'
 
 /** The most questions that are open at a time. Many more would leave no room for the gets to the same owners. */
 const MAX_QUESTIONS = MAX_BATCH_KEYS

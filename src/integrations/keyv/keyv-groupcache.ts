@@ -2,17 +2,17 @@
 
 import { LRUCache } from 'lru-cache'
 import { EventEmitter } from 'node:events'
-import { show } from '../../base/errors.js'
-import { isValidKey } from '../../base/validation.js'
-import { ofProcess } from '../../util/of-process.js'
-import { warn } from '../../util/warnings.js'
-import { isForWrap, mayBeFromWrap } from './cache-manager.js'
-import { Deleter } from './deleter.js'
-import { openSharedGroup } from './shared-group.js'
-import { takeCounted } from './wrap-reads.js'
-import type { InternalGroup } from '../internals.js'
-import type { Claim, Group, GroupOptions, SetOptions } from '../../base/types/group.js'
-import type { Groupcache } from '../../base/types/groupcache.js'
+import { show } from '../../base/errors.ts'
+import { isValidKey } from '../../base/validation.ts'
+import { ofProcess } from '../../util/of-process.ts'
+import { warn } from '../../util/warnings.ts'
+import { isForWrap, mayBeFromWrap } from './cache-manager.ts'
+import { Deleter } from './deleter.ts'
+import { openSharedGroup } from './shared-group.ts'
+import { takeCounted } from './wrap-reads.ts'
+import type { InternalGroup } from '../internals.ts'
+import type { Claim, Group, GroupOptions, SetOptions } from '../../base/types/group.ts'
+import type { Groupcache } from '../../base/types/groupcache.ts'
 
 /**
  * Milliseconds that others wait for a value that cache-manager makes, or WAIT_FACTOR times its last duration if that is

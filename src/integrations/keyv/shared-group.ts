@@ -1,13 +1,13 @@
 // Opens the group of a store. Several stores, each with its namespace, share one group, and so its options.
 
 import { isDeepStrictEqual } from 'node:util'
-import { show } from '../../base/errors.js'
-import { defined } from '../../base/validation.js'
-import { ofProcess } from '../../util/of-process.js'
-import { warnOnce } from '../../util/warnings.js'
-import { groupSettings } from '../internals.js'
-import type { Group, GroupOptions } from '../../base/types/group.js'
-import type { Groupcache } from '../../base/types/groupcache.js'
+import { show } from '../../base/errors.ts'
+import { defined } from '../../base/validation.ts'
+import { ofProcess } from '../../util/of-process.ts'
+import { warnOnce } from '../../util/warnings.ts'
+import { groupSettings } from '../internals.ts'
+import type { Group, GroupOptions } from '../../base/types/group.ts'
+import type { Groupcache } from '../../base/types/groupcache.ts'
 
 type Options = GroupOptions<unknown>
 

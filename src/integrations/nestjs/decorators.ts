@@ -4,11 +4,11 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { Inject, Optional } from '@nestjs/common'
-import { functionOption, optionsObject } from '../../base/validation.js'
-import { CACHED_METHODS, GROUPCACHE, METHOD_CACHE, cachedMethodsOf } from './metadata.js'
-import { applicationsOf, callCached, type WriteTags } from './method-cache.js'
-import type { MemoizeOptions } from '../../index.js'
-import type { CachedMethod, Method } from './metadata.js'
+import { functionOption, optionsObject } from '../../base/validation.ts'
+import { CACHED_METHODS, GROUPCACHE, METHOD_CACHE, cachedMethodsOf } from './metadata.ts'
+import { applicationsOf, callCached, type WriteTags } from './method-cache.ts'
+import type { MemoizeOptions } from '../../index.ts'
+import type { CachedMethod, Method } from './metadata.ts'
 
 type AsyncMethod = (...args: any[]) => PromiseLike<any>
 

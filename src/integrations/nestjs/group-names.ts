@@ -4,7 +4,7 @@
 // same instance in every process, so it never depends on the order in which instances are made or called.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { cachedMethodsOf, type CachedMethod } from './metadata.js'
+import { cachedMethodsOf, type CachedMethod } from './metadata.ts'
 import type { DiscoveryService, ModulesContainer } from '@nestjs/core'
 
 type Wrapper = ReturnType<DiscoveryService['getProviders']>[number]

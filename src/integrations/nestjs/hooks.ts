@@ -1,16 +1,16 @@
 // Joins the cluster before the application listens, and hands over the member's values when the application ends.
 
 import { Logger } from '@nestjs/common'
-import { endServer, stopOnSignals } from '../../index.js'
+import { endServer, stopOnSignals } from '../../index.ts'
 import type {
   BeforeApplicationShutdown, OnApplicationBootstrap, OnApplicationShutdown, OnModuleInit
 } from '@nestjs/common'
 import type { HttpAdapterHost } from '@nestjs/core'
 import type { Server } from 'node:http'
-import type { StandaloneGroupcache } from '../../index.js'
-import type { HttpServer } from '../http-server/index.js'
-import type { MethodCache } from './method-cache.js'
-import type { GroupcacheModuleOptions } from './types.js'
+import type { StandaloneGroupcache } from '../../index.ts'
+import type { HttpServer } from '../http-server/index.ts'
+import type { MethodCache } from './method-cache.ts'
+import type { GroupcacheModuleOptions } from './types.ts'
 
 type Hooks = OnModuleInit & OnApplicationBootstrap & BeforeApplicationShutdown & OnApplicationShutdown
 
@@ -59,7 +59,7 @@ export class ModuleHooks implements Hooks {
   }
 
   private async startHttpServer (options: NonNullable<GroupcacheModuleOptions['http']>): Promise<void> {
-    const { createHttpServer } = await import('../http-server/index.js')
+    const { createHttpServer } = await import('../http-server/index.ts')
     try {
       this.httpServer = await createHttpServer({ ...options, cache: this.cache })
     } catch (err) {

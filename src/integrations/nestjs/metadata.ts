@@ -1,6 +1,6 @@
 // What the decorators record about a class, and the tokens through which its instances reach the cache.
 
-import type { MemoizeOptions } from '../../index.js'
+import type { MemoizeOptions } from '../../index.ts'
 
 /**
  * The injection token of the cache, for `app.get()`, factories and mocks.

@@ -1,11 +1,11 @@
 // Connects the decorated methods of one application to its cache.
 
 import { isProxy } from 'node:util/types'
-import { warnOnce } from '../../util/warnings.js'
-import { bindingsOf, checkBindings, registeredIn, type Binding, type Registered } from './group-names.js'
-import { METHOD_CACHE, PROXY, cachedMethodsOf, type CachedMethod, type Method, type MethodOptions } from './metadata.js'
+import { warnOnce } from '../../util/warnings.ts'
+import { bindingsOf, checkBindings, registeredIn, type Binding, type Registered } from './group-names.ts'
+import { METHOD_CACHE, PROXY, cachedMethodsOf, type CachedMethod, type Method, type MethodOptions } from './metadata.ts'
 import type { ModulesContainer } from '@nestjs/core'
-import type { InternalCache } from '../internals.js'
+import type { InternalCache } from '../internals.ts'
 
 export type WriteTags = readonly string[] | ((result: unknown) => readonly string[])
 

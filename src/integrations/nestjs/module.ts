@@ -2,14 +2,14 @@
 
 import { ConfigurableModuleBuilder, Logger } from '@nestjs/common'
 import { HttpAdapterHost, ModulesContainer } from '@nestjs/core'
-import { booleanOption, objectOption } from '../../base/validation.js'
-import { createGroupcache } from '../../index.js'
-import { ModuleHooks } from './hooks.js'
-import { GROUPCACHE, METHOD_CACHE } from './metadata.js'
-import { MethodCache } from './method-cache.js'
-import { inTestMode } from './test-mode.js'
-import type { StandaloneGroupcache } from '../../index.js'
-import type { DynamicModule, GroupcacheModuleAsyncOptions, GroupcacheModuleOptions } from './types.js'
+import { booleanOption, objectOption } from '../../base/validation.ts'
+import { createGroupcache } from '../../index.ts'
+import { ModuleHooks } from './hooks.ts'
+import { GROUPCACHE, METHOD_CACHE } from './metadata.ts'
+import { MethodCache } from './method-cache.ts'
+import { inTestMode } from './test-mode.ts'
+import type { StandaloneGroupcache } from '../../index.ts'
+import type { DynamicModule, GroupcacheModuleAsyncOptions, GroupcacheModuleOptions } from './types.ts'
 
 const { ConfigurableModuleClass: OptionsModule, MODULE_OPTIONS_TOKEN: OPTIONS } =
   new ConfigurableModuleBuilder<GroupcacheModuleOptions>().setFactoryMethodName('createGroupcacheOptions').build()

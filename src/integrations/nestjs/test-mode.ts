@@ -3,8 +3,8 @@
 // it too, and have to reach their stores and peers.
 
 import { hash } from 'node:crypto'
-import { warnOnce } from '../../util/warnings.js'
-import type { GroupcacheModuleOptions } from './types.js'
+import { warnOnce } from '../../util/warnings.ts'
+import type { GroupcacheModuleOptions } from './types.ts'
 
 /** The options of an application that runs with NODE_ENV=test. */
 export function inTestMode (given: GroupcacheModuleOptions): GroupcacheModuleOptions {

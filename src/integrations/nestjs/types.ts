@@ -2,8 +2,8 @@
 
 /* eslint-disable @typescript-eslint/no-explicit-any -- stands for Nest's modules, providers and tokens */
 
-import type { Duration, Groupcache, GroupcacheOptions, MemoizeOptions } from '../../index.js'
-import type { HttpServerOptions } from '../http-server/index.js'
+import type { Duration, Groupcache, GroupcacheOptions, MemoizeOptions } from '../../index.ts'
+import type { HttpServerOptions } from '../http-server/index.ts'
 
 export interface GroupcacheModuleOptions extends GroupcacheOptions {
   /**

@@ -2,7 +2,7 @@
 
 import { readFile, stat } from 'node:fs/promises'
 import { join, sep } from 'node:path'
-import type { CacheControl, FoundPage, GetContext } from './types.js'
+import type { CacheControl, FoundPage, GetContext } from './types.ts'
 
 interface Meta {
   readonly headers?: Record<string, unknown>

@@ -3,7 +3,7 @@
 
 import { LRUCache } from 'lru-cache'
 import { serialize } from 'node:v8'
-import type { LookupOptions, Stamped } from './entries.js'
+import type { LookupOptions, Stamped } from './entries.ts'
 
 /** The memory limit for entries in each process of a build. */
 const MAX_FETCHED_BYTES = 50 * 1024 * 1024

@@ -1,10 +1,10 @@
 // Next.js's `cacheHandler`: caches pages, and the responses of route handlers and of fetch.
 
-import { buildOf, builtPage } from './build-output.js'
-import { SECOND, clockOfNext, ttlOf } from './lifetimes.js'
-import { findNext, shareLifetime } from './next-internals.js'
-import type { LookupOptions, Stamped } from './entries.js'
-import type { CurrentSite } from './site.js'
+import { buildOf, builtPage } from './build-output.ts'
+import { SECOND, clockOfNext, ttlOf } from './lifetimes.ts'
+import { findNext, shareLifetime } from './next-internals.ts'
+import type { LookupOptions, Stamped } from './entries.ts'
+import type { CurrentSite } from './site.ts'
 import type {
   CacheControl,
   FoundPage,
@@ -14,7 +14,7 @@ import type {
   NextValue,
   SetContext,
   TagDurations
-} from './types.js'
+} from './types.ts'
 
 /** The header that lists a page's tags, separated by commas. */
 const TAGS_HEADER = 'x-next-cache-tags'

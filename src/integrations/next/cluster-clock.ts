@@ -1,7 +1,7 @@
 // A hybrid logical clock, by which entries and revalidations are ordered. It follows the fastest clock that this
 // process has heard of, and never goes back, so the order does not depend on how the machines' clocks are set.
 
-import { systemClock } from '../../util/clock.js'
+import { systemClock } from '../../util/clock.ts'
 
 export class ClusterClock {
   /** Milliseconds by which this clock is ahead of the monotonic one. */

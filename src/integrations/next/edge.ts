@@ -2,7 +2,7 @@
 // bundles them into each middleware and each edge route. Revalidations of such a route reach the others by the
 // `cacheHandler` of the Node.js process that runs it.
 
-import type { NextCacheHandler, UseCacheHandler } from './types.js'
+import type { NextCacheHandler, UseCacheHandler } from './types.ts'
 
 export class CacheHandler implements NextCacheHandler {
   async get (): Promise<null> {

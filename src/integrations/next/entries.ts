@@ -3,15 +3,15 @@
 
 import { LRUCache } from 'lru-cache'
 import { unescape } from 'node:querystring'
-import { messageOf } from '../../base/errors.js'
-import { systemClock, within } from '../../util/clock.js'
-import { warn } from '../../util/warnings.js'
-import { Runs, exclusively, turnOf, type Pace } from '../runs.js'
-import { isForCachedResult } from './next-internals.js'
-import type { Size } from '../../base/types/group.js'
-import type { Groupcache } from '../../base/types/groupcache.js'
-import type { InternalGroup } from '../internals.js'
-import type { Revalidations } from './revalidations.js'
+import { messageOf } from '../../base/errors.ts'
+import { systemClock, within } from '../../util/clock.ts'
+import { warn } from '../../util/warnings.ts'
+import { Runs, exclusively, turnOf, type Pace } from '../runs.ts'
+import { isForCachedResult } from './next-internals.ts'
+import type { Size } from '../../base/types/group.ts'
+import type { Groupcache } from '../../base/types/groupcache.ts'
+import type { InternalGroup } from '../internals.ts'
+import type { Revalidations } from './revalidations.ts'
 
 /** Milliseconds for which a silent member is waited for. Loading and rendering a route block a healthy one for less. */
 const HEDGE = 1_000

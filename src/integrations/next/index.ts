@@ -5,13 +5,13 @@
  * docs/with-your-framework.md has the files that a site needs.
  */
 
-import '../../util/polyfills.js'
-import { cacheHandlerOf } from './cache-handler.js'
-import { currentSite } from './member.js'
-import { useCacheHandlerOf } from './use-cache-handler.js'
+import '../../util/polyfills.ts'
+import { cacheHandlerOf } from './cache-handler.ts'
+import { currentSite } from './member.ts'
+import { useCacheHandlerOf } from './use-cache-handler.ts'
 
-export { startMember } from './member.js'
-export type { UseCacheHandler } from './types.js'
+export { startMember } from './member.ts'
+export type { UseCacheHandler } from './types.ts'
 
 /**
  * Caches pages, route handlers and `fetch`. Export it from the file that `cacheHandler` in `next.config` names.

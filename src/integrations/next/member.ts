@@ -1,12 +1,12 @@
 // The member of a Next.js server: started once for each process.
 
-import { createGroupcache } from '../../index.js'
-import { warnOnce } from '../../util/warnings.js'
-import { memberOptions } from '../member-options.js'
-import { BuildSite } from './build-site.js'
-import { stopAfterServer } from './shutdown.js'
-import { Site } from './site.js'
-import type { GroupcacheOptions, StandaloneGroupcache } from '../../base/types/groupcache.js'
+import { createGroupcache } from '../../index.ts'
+import { warnOnce } from '../../util/warnings.ts'
+import { memberOptions } from '../member-options.ts'
+import { BuildSite } from './build-site.ts'
+import { stopAfterServer } from './shutdown.ts'
+import { Site } from './site.ts'
+import type { GroupcacheOptions, StandaloneGroupcache } from '../../base/types/groupcache.ts'
 
 /**
  * Milliseconds to wait for the first other member: this process should know its revalidations before the first request.

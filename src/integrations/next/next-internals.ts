@@ -3,7 +3,7 @@
 
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import type { CacheControl } from './types.js'
+import type { CacheControl } from './types.ts'
 
 interface NextInternals {
   readonly SharedCacheControls?: { readonly cacheControls?: Pick<Map<string, CacheControl>, 'set'> }

@@ -8,15 +8,15 @@
 //   A accepts B as a member again   ──► B asks A once more: until then A notified it of nothing
 
 import { LRUCache } from 'lru-cache'
-import { messageOf } from '../../base/errors.js'
-import { messagePack } from '../../index.js'
-import { systemClock, within } from '../../util/clock.js'
-import { retry } from '../../util/retry.js'
-import { warn } from '../../util/warnings.js'
-import { ClusterClock } from './cluster-clock.js'
-import type { Member } from '../../base/types/group.js'
-import type { Channel, InternalCache } from '../internals.js'
-import type { TagDurations } from './types.js'
+import { messageOf } from '../../base/errors.ts'
+import { messagePack } from '../../index.ts'
+import { systemClock, within } from '../../util/clock.ts'
+import { retry } from '../../util/retry.ts'
+import { warn } from '../../util/warnings.ts'
+import { ClusterClock } from './cluster-clock.ts'
+import type { Member } from '../../base/types/group.ts'
+import type { Channel, InternalCache } from '../internals.ts'
+import type { TagDurations } from './types.ts'
 
 const MAX_TAGS = 50_000
 /**

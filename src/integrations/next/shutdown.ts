@@ -5,11 +5,11 @@
 // Next.js has no hook between its last request and its call of `process.exit`, so that call has to wait for the stop.
 
 import { constants } from 'node:os'
-import { messageOf } from '../../base/errors.js'
-import { SIGNALS, hasHandler, stopListener, warningsPrinted } from '../../util/signals.js'
-import { stopOnSignals } from '../../index.js'
-import { warn } from '../../util/warnings.js'
-import type { StandaloneGroupcache } from '../../base/types/groupcache.js'
+import { messageOf } from '../../base/errors.ts'
+import { SIGNALS, hasHandler, stopListener, warningsPrinted } from '../../util/signals.ts'
+import { stopOnSignals } from '../../index.ts'
+import { warn } from '../../util/warnings.ts'
+import type { StandaloneGroupcache } from '../../base/types/groupcache.ts'
 
 /** Holds SIGTERM and SIGINT back from the present listeners until the member has handed over, or a second Ctrl-C. */
 export function stopAfterServer (cache: StandaloneGroupcache): void {

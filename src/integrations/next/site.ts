@@ -1,10 +1,10 @@
 // The state that the handlers of one process share: Next.js makes a new handler for each request.
 
-import { Entries } from './entries.js'
-import { Revalidations } from './revalidations.js'
-import type { Size } from '../../base/types/group.js'
-import type { Groupcache } from '../../base/types/groupcache.js'
-import type { BuildSite } from './build-site.js'
+import { Entries } from './entries.ts'
+import { Revalidations } from './revalidations.ts'
+import type { Size } from '../../base/types/group.ts'
+import type { Groupcache } from '../../base/types/groupcache.ts'
+import type { BuildSite } from './build-site.ts'
 
 export class Site {
   readonly entries: Entries

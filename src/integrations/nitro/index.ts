@@ -6,8 +6,8 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { refuse } from '../../base/validation.js'
-import { driverSettings, withoutPlaceholders } from '../unstorage/index.js'
+import { refuse } from '../../base/validation.ts'
+import { driverSettings, withoutPlaceholders } from '../unstorage/index.ts'
 
 const DRIVER = 'groupcache/unstorage'
 const PLUGIN = '#groupcache/plugin'

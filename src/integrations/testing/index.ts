@@ -15,10 +15,10 @@
  * ```
  */
 
-import '../../util/polyfills.js'
+import '../../util/polyfills.ts'
 
-export { createFakeOrigin } from './fake-origin.js'
-export { createTestCluster } from './test-cluster.js'
-export type { FakeOrigin, FakeOriginOptions, HeldLoads } from './fake-origin.js'
-export type { AddOptions, PartitionKind, SettledOptions, TestClusterOptions, TestMemberOptions } from './options.js'
-export type { TestCluster } from './test-cluster.js'
+export { createFakeOrigin } from './fake-origin.ts'
+export { createTestCluster } from './test-cluster.ts'
+export type { FakeOrigin, FakeOriginOptions, HeldLoads } from './fake-origin.ts'
+export type { AddOptions, PartitionKind, SettledOptions, TestClusterOptions, TestMemberOptions } from './options.ts'
+export type { TestCluster } from './test-cluster.ts'

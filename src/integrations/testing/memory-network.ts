@@ -1,10 +1,10 @@
 // The in-memory network of one test cluster: which hosts listen, and which of them a partition separates.
 
-import { untilAborted } from '../../util/abort-signal.js'
-import { nextRound } from '../../util/clock.js'
-import { MemorySocket, type MemoryHost } from './memory-socket.js'
+import { untilAborted } from '../../util/abort-signal.ts'
+import { nextRound } from '../../util/clock.ts'
+import { MemorySocket, type MemoryHost } from './memory-socket.ts'
 import type { Logger } from '@libp2p/interface'
-import type { PartitionKind } from './options.js'
+import type { PartitionKind } from './options.ts'
 
 export class MemoryNetwork {
   readonly #hosts = new Map<string, MemoryHost>()

@@ -4,7 +4,7 @@
 
 import { AbstractMultiaddrConnection, type SendResult } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
-import { nextRound } from '../../util/clock.js'
+import { nextRound } from '../../util/clock.ts'
 import type { Logger, MessageStreamDirection } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
 

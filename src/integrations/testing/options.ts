@@ -1,8 +1,8 @@
 // The options of a test cluster and its members, with their checks and defaults.
 
-import { defined, functionOption, optionsObject, refuse } from '../../base/validation.js'
-import type { Duration, SignalOptions } from '../../base/types/group.js'
-import type { GroupcacheOptions, MembershipInit, StandaloneGroupcache } from '../../base/types/groupcache.js'
+import { defined, functionOption, optionsObject, refuse } from '../../base/validation.ts'
+import type { Duration, SignalOptions } from '../../base/types/group.ts'
+import type { GroupcacheOptions, MembershipInit, StandaloneGroupcache } from '../../base/types/groupcache.ts'
 
 /**
  * How a partition treats traffic to the other side. 'refused': like a firewall that rejects, it resets connections

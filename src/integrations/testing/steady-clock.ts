@@ -2,7 +2,7 @@
 // what another does. But each would think that it had been away, ask the others what it missed, and restart its loads.
 // So by this clock hardly any time passes during a stall.
 
-import { systemClock, type Clock, type Timer } from '../../util/clock.js'
+import { systemClock, type Clock, type Timer } from '../../util/clock.ts'
 
 /** Milliseconds between two checks that the event loop turns. */
 const INTERVAL = 20

@@ -2,21 +2,21 @@
 
 import { InvalidParametersError, NotStartedError, TimeoutError } from '@libp2p/interface'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { buildStandalone } from '../../api/standalone-node.js'
-import { durationOption, numberOption, oneOf, optionsObject, refuse, signalOption } from '../../base/validation.js'
-import { systemClock } from '../../util/clock.js'
-import { outside } from '../../util/outside.js'
-import { DURATION_UNITS } from '../../util/units.js'
-import { MemoryNetwork } from './memory-network.js'
+import { buildStandalone } from '../../api/standalone-node.ts'
+import { durationOption, numberOption, oneOf, optionsObject, refuse, signalOption } from '../../base/validation.ts'
+import { systemClock } from '../../util/clock.ts'
+import { outside } from '../../util/outside.ts'
+import { DURATION_UNITS } from '../../util/units.ts'
+import { MemoryNetwork } from './memory-network.ts'
 import {
   MEMBER_OPTIONS, clusterOptions, memberOptions, type AddOptions, type PartitionKind, type SettledOptions,
   type TestClusterOptions, type TestMemberOptions
-} from './options.js'
-import { steadyTime } from './steady-clock.js'
-import { TestNode } from './test-node.js'
-import { networkDiscovery, networkTransport } from './transport.js'
-import type { Duration, Group, GroupOptions } from '../../base/types/group.js'
-import type { StandaloneGroupcache } from '../../base/types/groupcache.js'
+} from './options.ts'
+import { steadyTime } from './steady-clock.ts'
+import { TestNode } from './test-node.ts'
+import { networkDiscovery, networkTransport } from './transport.ts'
+import type { Duration, Group, GroupOptions } from '../../base/types/group.ts'
+import type { StandaloneGroupcache } from '../../base/types/groupcache.ts'
 
 /** Each node connects to each other node, so the connections grow with the square of this number. */
 const MAX_NODES = 32

@@ -1,8 +1,8 @@
 // One member of a test cluster: its cache, its host in the network, and how it ended.
 
-import type { StandaloneService } from '../../api/standalone-service.js'
-import type { MemoryNetwork } from './memory-network.js'
-import type { MemoryHost } from './memory-socket.js'
+import type { StandaloneService } from '../../api/standalone-service.ts'
+import type { MemoryNetwork } from './memory-network.ts'
+import type { MemoryHost } from './memory-socket.ts'
 
 export class TestNode {
   readonly cache: StandaloneService

@@ -8,11 +8,11 @@ import { CODE_MEMORY, multiaddr } from '@multiformats/multiaddr'
 import { TypedEventEmitter } from 'main-event'
 import { setMaxListeners } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { rightAfter } from '../../util/clock.js'
-import type { SourceContext } from '../internals.js'
-import type { Discovery } from '../../base/types/groupcache.js'
-import type { MemoryNetwork } from './memory-network.js'
-import type { MemoryHost } from './memory-socket.js'
+import { rightAfter } from '../../util/clock.ts'
+import type { SourceContext } from '../internals.ts'
+import type { Discovery } from '../../base/types/groupcache.ts'
+import type { MemoryNetwork } from './memory-network.ts'
+import type { MemoryHost } from './memory-socket.ts'
 
 /** Milliseconds after which a member that did not answer is dialled again. */
 const REDIAL_DELAY = 50

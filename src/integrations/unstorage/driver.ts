@@ -2,13 +2,13 @@
 // drivers while it builds.
 
 import { NotStartedError } from '@libp2p/interface'
-import { openGroup } from './groups.js'
-import { Items } from './items.js'
-import { untilJoined, useMember, type MemberUse } from './member.js'
-import { NitroItems } from './nitro-items.js'
-import { driverSettings, ttlOf, type DriverSettings, type UnstorageOptions } from './options.js'
-import { withVariables } from './placeholders.js'
-import type { Groupcache } from '../../base/types/groupcache.js'
+import { openGroup } from './groups.ts'
+import { Items } from './items.ts'
+import { untilJoined, useMember, type MemberUse } from './member.ts'
+import { NitroItems } from './nitro-items.ts'
+import { driverSettings, ttlOf, type DriverSettings, type UnstorageOptions } from './options.ts'
+import { withVariables } from './placeholders.ts'
+import type { Groupcache } from '../../base/types/groupcache.ts'
 
 /** What unstorage calls. */
 export interface UnstorageDriver {

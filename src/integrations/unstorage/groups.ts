@@ -1,8 +1,8 @@
 // Opens the groups of a driver. Several drivers may share one.
 
-import { ofProcess } from '../../util/of-process.js'
-import type { Group, Size } from '../../base/types/group.js'
-import type { Groupcache } from '../../base/types/groupcache.js'
+import { ofProcess } from '../../util/of-process.ts'
+import type { Group, Size } from '../../base/types/group.ts'
+import type { Groupcache } from '../../base/types/groupcache.ts'
 
 /**
  * Milliseconds after which a get misses instead of waiting for a silent owner. Rendering a page blocks a healthy owner

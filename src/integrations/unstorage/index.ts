@@ -5,13 +5,13 @@
  * `groupcache/nitro`; docs/nuxt.md has the lines.
  */
 
-import '../../util/polyfills.js'
+import '../../util/polyfills.ts'
 
-export { groupcacheDriver, groupcacheDriver as default, type UnstorageDriver } from './driver.js'
-export type { UnstorageOptions } from './options.js'
+export { groupcacheDriver, groupcacheDriver as default, type UnstorageDriver } from './driver.ts'
+export type { UnstorageOptions } from './options.ts'
 /** @internal */
-export { startForNitro } from './nitro-plugin.js'
+export { startForNitro } from './nitro-plugin.ts'
 /** @internal */
-export { driverSettings } from './options.js'
+export { driverSettings } from './options.ts'
 /** @internal */
-export { withoutPlaceholders } from './placeholders.js'
+export { withoutPlaceholders } from './placeholders.ts'

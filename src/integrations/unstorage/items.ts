@@ -1,9 +1,9 @@
 // The items of a storage, in a group without a loader. Each has the prefixes of its key as tags, so that clearing a
 // base is one removal, and needs no list of keys: `blog:2024:index` has the tags `blog:` and `blog:2024:`.
 
-import { prefixOf } from './options.js'
-import type { Group, SetOptions } from '../../base/types/group.js'
-import type { InternalGroup } from '../internals.js'
+import { prefixOf } from './options.ts'
+import type { Group, SetOptions } from '../../base/types/group.ts'
+import type { InternalGroup } from '../internals.ts'
 
 /**
  * The most prefixes of a key that become tags, because a key may come from a URL. Clearing a deeper base clears its

@@ -1,12 +1,12 @@
 // The members that drivers start. The drivers of one cluster share a member, because the environment names one port
 // for the process. It stops with the last of them, or at a signal: many frameworks never dispose of a driver.
 
-import { createGroupcache } from '../../index.js'
-import { ofProcess } from '../../util/of-process.js'
-import { handOverOnSignals } from '../internals.js'
-import { memberOptions } from '../member-options.js'
-import type { Size } from '../../base/types/group.js'
-import type { Groupcache, GroupcacheOptions, StandaloneGroupcache } from '../../base/types/groupcache.js'
+import { createGroupcache } from '../../index.ts'
+import { ofProcess } from '../../util/of-process.ts'
+import { handOverOnSignals } from '../internals.ts'
+import { memberOptions } from '../member-options.ts'
+import type { Size } from '../../base/types/group.ts'
+import type { Groupcache, GroupcacheOptions, StandaloneGroupcache } from '../../base/types/groupcache.ts'
 
 /** Milliseconds. A framework was written for a cache that answers at once. */
 const MAX_WRITE_WAIT = 250

@@ -1,16 +1,16 @@
 // Fits the members of a Nitro server into its life: they join before it listens, and stop after its last request.
 
 import cluster from 'node:cluster'
-import { Config } from '../../base/config/config.js'
-import { messageOf } from '../../base/errors.js'
-import { defined } from '../../base/validation.js'
-import { warningsPrinted } from '../../util/signals.js'
-import { warn } from '../../util/warnings.js'
-import { groupcacheDriver } from './driver.js'
-import { watchRequests, type NitroServer } from './requests.js'
-import type { HttpServer } from '../http-server/index.js'
-import type { UnstorageOptions } from './options.js'
-import type { Groupcache, StandaloneGroupcache } from '../../base/types/groupcache.js'
+import { Config } from '../../base/config/config.ts'
+import { messageOf } from '../../base/errors.ts'
+import { defined } from '../../base/validation.ts'
+import { warningsPrinted } from '../../util/signals.ts'
+import { warn } from '../../util/warnings.ts'
+import { groupcacheDriver } from './driver.ts'
+import { watchRequests, type NitroServer } from './requests.ts'
+import type { HttpServer } from '../http-server/index.ts'
+import type { UnstorageOptions } from './options.ts'
+import type { Groupcache, StandaloneGroupcache } from '../../base/types/groupcache.ts'
 
 /** Milliseconds after which the server starts although it has not joined. Its calls of the storage go on waiting. */
 const MAX_START_DELAY = 5_000
@@ -90,7 +90,7 @@ async function startHttpServer (cache: Groupcache): Promise<HttpServer | undefin
     allowedHosts: config.list('allowed-host'),
     showValues: config.boolean('show-values')
   })
-  const { createHttpServer } = await import('../http-server/index.js')
+  const { createHttpServer } = await import('../http-server/index.ts')
   return createHttpServer({ ...options, cache, port, groups: 'all' }).catch((err: NodeJS.ErrnoException) => {
     // usually another process of the application has the port, and its server covers the whole cluster
     if (err.code !== 'EADDRINUSE') throw err

@@ -2,10 +2,10 @@
 // all that is secret, comes from the environment instead.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { nameOption, numberOption, optionsObject, refuse } from '../../base/validation.js'
-import { groupSettings } from '../internals.js'
-import type { Size } from '../../base/types/group.js'
-import type { Groupcache } from '../../base/types/groupcache.js'
+import { nameOption, numberOption, optionsObject, refuse } from '../../base/validation.ts'
+import { groupSettings } from '../internals.ts'
+import type { Size } from '../../base/types/group.ts'
+import type { Groupcache } from '../../base/types/groupcache.ts'
 
 /** The options of {@link groupcacheDriver}. */
 export interface UnstorageOptions {

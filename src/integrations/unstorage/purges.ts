@@ -4,13 +4,13 @@
 // 3. Nitro sets the page, which would be outdated for its whole `maxAge`.
 
 import { LRUCache } from 'lru-cache'
-import { inNextRound, systemClock } from '../../util/clock.js'
-import { dropOldest } from '../../util/limits.js'
-import { ofProcess } from '../../util/of-process.js'
-import { LEASE } from '../../util/time-windows.js'
-import type { StoredEntry } from './nitro-entry.js'
-import type { Invalidation } from '../../base/removal.js'
-import type { InternalGroup } from '../internals.js'
+import { inNextRound, systemClock } from '../../util/clock.ts'
+import { dropOldest } from '../../util/limits.ts'
+import { ofProcess } from '../../util/of-process.ts'
+import { LEASE } from '../../util/time-windows.ts'
+import type { StoredEntry } from './nitro-entry.ts'
+import type { Invalidation } from '../../base/removal.ts'
+import type { InternalGroup } from '../internals.ts'
 
 const MAX_TAGS = 10_000
 /** The most entries that are watched for a purge that reaches this process late. */

@@ -6,14 +6,14 @@
 // acknowledges after all. Leases end in real time, while the other waits count only the time in which this process
 // runs.
 
-import { ConnectionLostError } from '../../base/errors.js'
-import { ANSWER_TIME, RETRY, STALL_TIME } from '../../util/patience.js'
-import { retry } from '../../util/retry.js'
-import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../util/time-windows.js'
-import type { BarRequest } from '../../rpc/messages/invalidation.js'
-import type { Timer } from '../../util/clock.js'
-import type { Ports } from '../ports.js'
-import type { Answer, BarRound } from './machine.js'
+import { ConnectionLostError } from '../../base/errors.ts'
+import { ANSWER_TIME, RETRY, STALL_TIME } from '../../util/patience.ts'
+import { retry } from '../../util/retry.ts'
+import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../util/time-windows.ts'
+import type { BarRequest } from '../../rpc/messages/invalidation.ts'
+import type { Timer } from '../../util/clock.ts'
+import type { Ports } from '../ports.ts'
+import type { Answer, BarRound } from './machine.ts'
 
 /**
  * The least patience with peers that are asked again, to pass BAR on to a silent member. They wait STALL_TIME for it,

@@ -1,11 +1,11 @@
 // Gathers submissions, so that many of them cost one request: the writes of a busy process, those that have waited for
 // a resync, and the removals that are repeated, taken over or passed on after a fault.
 
-import { inFrames, weightOfAll } from '../../rpc/wire/removal-frames.js'
-import type { Announced } from '../../base/removal.js'
-import { inNextRound, rightAfter, whenSettled, type Clock } from '../../util/clock.js'
-import { isOfKeys } from './machine.js'
-import type { BroadcastEnd } from '../../rpc/messages/invalidation.js'
+import { inFrames, weightOfAll } from '../../rpc/wire/removal-frames.ts'
+import type { Announced } from '../../base/removal.ts'
+import { inNextRound, rightAfter, whenSettled, type Clock } from '../../util/clock.ts'
+import { isOfKeys } from './machine.ts'
+import type { BroadcastEnd } from '../../rpc/messages/invalidation.ts'
 
 interface Gathered {
   readonly removals: readonly Announced[]

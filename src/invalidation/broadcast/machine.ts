@@ -10,9 +10,9 @@
 //
 // docs/internals/removals.md has the argument.
 
-import { hash32 } from '../../ring/hash-ring.js'
-import type { BarRequest, LiftRequest } from '../../rpc/messages/invalidation.js'
-import type { Announced } from '../../base/removal.js'
+import { hash32 } from '../../ring/hash-ring.ts'
+import type { BarRequest, LiftRequest } from '../../rpc/messages/invalidation.ts'
+import type { Announced } from '../../base/removal.ts'
 
 /** Where a request has come from. */
 export interface RequestOrigin {

@@ -1,14 +1,14 @@
 // Finishes the broadcasts that their leaders will not finish. Bars never expire, so without a takeover they would stay
 // raised forever.
 
-import { hash32 } from '../../ring/hash-ring.js'
-import { TICK } from '../../util/patience.js'
-import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
-import { isOfKeys, repetitionOf, type Broadcast, type Host, type Machine } from './machine.js'
-import type { Announced } from '../../base/removal.js'
-import type { Timer } from '../../util/clock.js'
-import type { Ports } from '../ports.js'
-import type { RemovalLog } from '../removal-log.js'
+import { hash32 } from '../../ring/hash-ring.ts'
+import { TICK } from '../../util/patience.ts'
+import { INVALIDATION_TIMEOUT } from '../../util/time-windows.ts'
+import { isOfKeys, repetitionOf, type Broadcast, type Host, type Machine } from './machine.ts'
+import type { Announced } from '../../base/removal.ts'
+import type { Timer } from '../../util/clock.ts'
+import type { Ports } from '../ports.ts'
+import type { RemovalLog } from '../removal-log.ts'
 
 /**
  * Milliseconds between two checks: the least, plus a random part that grows with the cluster. So the first member to

@@ -3,21 +3,21 @@
 //
 // The methods that end in `OrDrop` drop all values if the peer's log is too short. Those that begin with `try` do not.
 
-import { ConnectionLostError, PeerUnreachableError } from '../../base/errors.js'
-import { PING } from '../../rpc/messages/cluster.js'
-import { CATCH_UP, HEARD, type Report } from '../../rpc/messages/invalidation.js'
-import { within } from '../../util/clock.js'
-import { MAX_MEMBERS } from '../../util/constants.js'
-import { ANSWER_TIME } from '../../util/patience.js'
+import { ConnectionLostError, PeerUnreachableError } from '../../base/errors.ts'
+import { PING } from '../../rpc/messages/cluster.ts'
+import { CATCH_UP, HEARD, type Report } from '../../rpc/messages/invalidation.ts'
+import { within } from '../../util/clock.ts'
+import { MAX_MEMBERS } from '../../util/constants.ts'
+import { ANSWER_TIME } from '../../util/patience.ts'
 import {
   CATCH_UP_TIMEOUT, CONFIRMED_FOR, JOIN_TIME, LEASE, MAX_STANDSTILL, MISSED_MARGIN, REMOVALS_KEPT_FOR
-} from '../../util/time-windows.js'
-import { singleFlight } from '../../util/single-flight.js'
-import { waitUntil } from '../../util/wait.js'
-import type { Ticket } from '../../base/removal.js'
-import type { MissedRemovals } from './missed-removals.js'
-import type { Ports } from '../ports.js'
-import type { RemovalLog } from '../removal-log.js'
+} from '../../util/time-windows.ts'
+import { singleFlight } from '../../util/single-flight.ts'
+import { waitUntil } from '../../util/wait.ts'
+import type { Ticket } from '../../base/removal.ts'
+import type { MissedRemovals } from './missed-removals.ts'
+import type { Ports } from '../ports.ts'
+import type { RemovalLog } from '../removal-log.ts'
 
 /** To get all removals that a peer remembers, a member asks for those of this many milliseconds. */
 const ALL_REMEMBERED = REMOVALS_KEPT_FOR - MISSED_MARGIN

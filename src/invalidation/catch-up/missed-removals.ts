@@ -1,12 +1,12 @@
 // Applies removals that this member finds in another member's log, and passes them on if others may lack them too.
 
-import { within } from '../../util/clock.js'
-import { BROADCAST_PATIENCE } from '../../util/time-windows.js'
-import type { Announced } from '../../base/removal.js'
-import type { Applier } from '../applier.js'
-import type { Broadcaster } from '../broadcast/broadcaster.js'
-import type { Ports } from '../ports.js'
-import type { RemovalLog } from '../removal-log.js'
+import { within } from '../../util/clock.ts'
+import { BROADCAST_PATIENCE } from '../../util/time-windows.ts'
+import type { Announced } from '../../base/removal.ts'
+import type { Applier } from '../applier.ts'
+import type { Broadcaster } from '../broadcast/broadcaster.ts'
+import type { Ports } from '../ports.ts'
+import type { RemovalLog } from '../removal-log.ts'
 
 interface MissedRemovalsParts {
   readonly removalLog: RemovalLog

@@ -2,8 +2,8 @@
 // declared it dead, given its keys to another owner, and removed values that it still has. Nor may a process that
 // lacks its quorum; but nobody waits for that, because it may last.
 
-import { LEASE, MAX_STANDSTILL } from '../../util/time-windows.js'
-import type { Clock, Timer } from '../../util/clock.js'
+import { LEASE, MAX_STANDSTILL } from '../../util/time-windows.ts'
+import type { Clock, Timer } from '../../util/clock.ts'
 
 interface ReadFenceInit {
   clock: Clock

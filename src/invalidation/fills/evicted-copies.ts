@@ -1,10 +1,10 @@
 // Remembers the keys whose values this member has evicted while other members may still have copies of them. A set of
 // such a key replaces something, although its owner has no entry.
 
-import { hash32 } from '../../ring/hash-ring.js'
-import { MAX_EVICTED_COPIES } from '../../util/constants.js'
-import { MAX_COPY_TTL } from '../../util/time-windows.js'
-import { RowIndex, VALUE } from '../row-index.js'
+import { hash32 } from '../../ring/hash-ring.ts'
+import { MAX_EVICTED_COPIES } from '../../util/constants.ts'
+import { MAX_COPY_TTL } from '../../util/time-windows.ts'
+import { RowIndex, VALUE } from '../row-index.ts'
 
 export class EvictedCopies {
   /** For each key, the {@link Clock.now} at which its last copy expires. A hash collision costs one broadcast. */

@@ -1,13 +1,13 @@
 // Decides at a key's owner whether a set is a fill: no other member can serve a value of its key, so it needs no
 // broadcast before it resolves. docs/internals/removals.md has the argument.
 
-import { EVERY_GROUP, type Announced, type NewValue } from '../../base/removal.js'
-import { ANY_TAG } from '../../util/reserved-tags.js'
-import { LEASE } from '../../util/time-windows.js'
-import { EvictedCopies } from './evicted-copies.js'
-import type { Bars } from '../broadcast/bars.js'
-import type { InvalidatedGroup, Ports } from '../ports.js'
-import type { RemovalLog } from '../removal-log.js'
+import { EVERY_GROUP, type Announced, type NewValue } from '../../base/removal.ts'
+import { ANY_TAG } from '../../util/reserved-tags.ts'
+import { LEASE } from '../../util/time-windows.ts'
+import { EvictedCopies } from './evicted-copies.ts'
+import type { Bars } from '../broadcast/bars.ts'
+import type { InvalidatedGroup, Ports } from '../ports.ts'
+import type { RemovalLog } from '../removal-log.ts'
 
 /** What the owner of a key asks the table of its own open writes, before it stores a set. */
 export interface OwnRemovals {

@@ -6,15 +6,15 @@
 // Each step gathers for a moment, so the whole cluster sends a few batches a second. A notice needs no bar, and nobody
 // waits for it.
 
-import { FILLED, type FillNotice } from '../../rpc/messages/invalidation.js'
-import { inFrames, weightOf } from '../../rpc/wire/removal-frames.js'
-import { ANSWER_TIME, STALL_TIME } from '../../util/patience.js'
-import { Timers } from '../../util/timers.js'
-import type { Announced, Ticket } from '../../base/removal.js'
-import type { Applier } from '../applier.js'
-import type { MissedRemovals } from '../catch-up/missed-removals.js'
-import type { Ports } from '../ports.js'
-import type { RemovalLog } from '../removal-log.js'
+import { FILLED, type FillNotice } from '../../rpc/messages/invalidation.ts'
+import { inFrames, weightOf } from '../../rpc/wire/removal-frames.ts'
+import { ANSWER_TIME, STALL_TIME } from '../../util/patience.ts'
+import { Timers } from '../../util/timers.ts'
+import type { Announced, Ticket } from '../../base/removal.ts'
+import type { Applier } from '../applier.ts'
+import type { MissedRemovals } from '../catch-up/missed-removals.ts'
+import type { Ports } from '../ports.ts'
+import type { RemovalLog } from '../removal-log.ts'
 
 /** Milliseconds for which a member gathers its own fills, and for which the leader gathers those of all members. */
 const GATHERING = { own: STALL_TIME, all: STALL_TIME / 2 }

@@ -9,16 +9,16 @@
 // So an *absence* lasts from the beginning of a freeze until all owners have said that this process is a member. After
 // a long one, it catches up with each owner of that time itself.
 
-import { hash32 } from '../../ring/hash-ring.js'
-import { PING } from '../../rpc/messages/cluster.js'
-import { IS_MEMBER, NEW_OWNERS } from '../../rpc/messages/invalidation.js'
-import { within } from '../../util/clock.js'
-import { BACKGROUND_RETRY, RETRY } from '../../util/patience.js'
-import { retry } from '../../util/retry.js'
-import { CATCH_UP_TIMEOUT, FILL_DELAY, LEASE, MAX_STANDSTILL, REJOIN_TIME } from '../../util/time-windows.js'
-import type { CatchUp, CaughtUp } from '../catch-up/catch-up.js'
-import type { Resync } from '../catch-up/resync.js'
-import type { Ports } from '../ports.js'
+import { hash32 } from '../../ring/hash-ring.ts'
+import { PING } from '../../rpc/messages/cluster.ts'
+import { IS_MEMBER, NEW_OWNERS } from '../../rpc/messages/invalidation.ts'
+import { within } from '../../util/clock.ts'
+import { BACKGROUND_RETRY, RETRY } from '../../util/patience.ts'
+import { retry } from '../../util/retry.ts'
+import { CATCH_UP_TIMEOUT, FILL_DELAY, LEASE, MAX_STANDSTILL, REJOIN_TIME } from '../../util/time-windows.ts'
+import type { CatchUp, CaughtUp } from '../catch-up/catch-up.ts'
+import type { Resync } from '../catch-up/resync.ts'
+import type { Ports } from '../ports.ts'
 
 /** Milliseconds for which an owner is asked while it is a member. After a pause of the whole machine, all are slow. */
 const ASK_TIMEOUT = 2 * LEASE

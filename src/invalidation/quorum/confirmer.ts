@@ -1,13 +1,13 @@
 // The last step of a broadcast with the option `quorum`: enough members confirm it, each for the holders of its votes.
 
-import { CONFIRM, type Confirmation } from '../../rpc/messages/invalidation.js'
-import { ANSWER_TIME, STALL_TIME } from '../../util/patience.js'
-import { retry } from '../../util/retry.js'
-import { INVALIDATION_TIMEOUT, LEASE } from '../../util/time-windows.js'
-import type { ReadFence } from '../catch-up/read-fence.js'
-import type { Ports } from '../ports.js'
-import type { Quorum } from './quorum.js'
-import type { Voter } from './voter.js'
+import { CONFIRM, type Confirmation } from '../../rpc/messages/invalidation.ts'
+import { ANSWER_TIME, STALL_TIME } from '../../util/patience.ts'
+import { retry } from '../../util/retry.ts'
+import { INVALIDATION_TIMEOUT, LEASE } from '../../util/time-windows.ts'
+import type { ReadFence } from '../catch-up/read-fence.ts'
+import type { Ports } from '../ports.ts'
+import type { Quorum } from './quorum.ts'
+import type { Voter } from './voter.ts'
 
 /** The delays after a round in which too few members have confirmed. */
 const ROUND_BACKOFF = { first: STALL_TIME / 2, max: ANSWER_TIME }

@@ -2,16 +2,16 @@
 // removal resolves only when as many have confirmed it (confirmer.ts), so one of them has voted for this member.
 // docs/internals/removals.md has the argument.
 
-import { VOTE } from '../../rpc/messages/invalidation.js'
-import { within } from '../../util/clock.js'
-import { ANSWER_TIME, STALL_TIME } from '../../util/patience.js'
-import { CATCH_UP_TIMEOUT, INVALIDATION_TIMEOUT, LEASE, MAX_STANDSTILL } from '../../util/time-windows.js'
-import { Timers } from '../../util/timers.js'
-import { waitUntil } from '../../util/wait.js'
-import { NO_VOTE, type Voter } from './voter.js'
-import type { CatchUp } from '../catch-up/catch-up.js'
-import type { Ports } from '../ports.js'
-import type { ReadFence } from '../catch-up/read-fence.js'
+import { VOTE } from '../../rpc/messages/invalidation.ts'
+import { within } from '../../util/clock.ts'
+import { ANSWER_TIME, STALL_TIME } from '../../util/patience.ts'
+import { CATCH_UP_TIMEOUT, INVALIDATION_TIMEOUT, LEASE, MAX_STANDSTILL } from '../../util/time-windows.ts'
+import { Timers } from '../../util/timers.ts'
+import { waitUntil } from '../../util/wait.ts'
+import { NO_VOTE, type Voter } from './voter.ts'
+import type { CatchUp } from '../catch-up/catch-up.ts'
+import type { Ports } from '../ports.ts'
+import type { ReadFence } from '../catch-up/read-fence.ts'
 
 /** Milliseconds between two checks of the votes. */
 const CHECK_INTERVAL = STALL_TIME / 2

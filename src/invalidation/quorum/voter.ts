@@ -3,15 +3,15 @@
 // A vote is a promise: until it expires, this member confirms no removal that the vote's holder has not applied. The
 // votes for one holder have the same series for as long as that holder has missed no confirmed removal.
 
-import { hash32 } from '../../ring/hash-ring.js'
-import type { Confirmation } from '../../rpc/messages/invalidation.js'
-import { newTicket } from '../../base/removal.js'
-import { within } from '../../util/clock.js'
-import { MAX_MEMBERS } from '../../util/constants.js'
-import { putLast } from '../../util/limits.js'
-import type { Applier } from '../applier.js'
-import type { Broadcaster } from '../broadcast/broadcaster.js'
-import type { Ports } from '../ports.js'
+import { hash32 } from '../../ring/hash-ring.ts'
+import type { Confirmation } from '../../rpc/messages/invalidation.ts'
+import { newTicket } from '../../base/removal.ts'
+import { within } from '../../util/clock.ts'
+import { MAX_MEMBERS } from '../../util/constants.ts'
+import { putLast } from '../../util/limits.ts'
+import type { Applier } from '../applier.ts'
+import type { Broadcaster } from '../broadcast/broadcaster.ts'
+import type { Ports } from '../ports.ts'
 
 /** The answer of a client-only member, in place of a series. */
 export const NO_VOTE = 0

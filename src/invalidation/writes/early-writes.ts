@@ -2,13 +2,13 @@
 // members that are known by then, if any. When the search has ended, its removals are broadcast again. They keep their
 // tickets, so a member that has heard of them keeps what was stored afterwards, such as the value of the write itself.
 
-import { InvalidationIncompleteError } from '../../base/errors.js'
-import { inFrames, weightOf } from '../../rpc/wire/removal-frames.js'
-import { within } from '../../util/clock.js'
-import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
-import { isOfKeys } from '../broadcast/machine.js'
-import type { Announced } from '../../base/removal.js'
-import type { Ports } from '../ports.js'
+import { InvalidationIncompleteError } from '../../base/errors.ts'
+import { inFrames, weightOf } from '../../rpc/wire/removal-frames.ts'
+import { within } from '../../util/clock.ts'
+import { INVALIDATION_TIMEOUT } from '../../util/time-windows.ts'
+import { isOfKeys } from '../broadcast/machine.ts'
+import type { Announced } from '../../base/removal.ts'
+import type { Ports } from '../ports.ts'
 
 type Repeat = (frames: ReadonlyArray<readonly Announced[]>, deadline: number) => Promise<void>
 

@@ -6,17 +6,17 @@
 //
 // writer.ts decides when it starts, and whether it is discarded.
 
-import { InvalidationIncompleteError } from '../../base/errors.js'
+import { InvalidationIncompleteError } from '../../base/errors.ts'
 import {
   removalOf, type Announced, type KeyRemoval, type NewValue, type Removal, type Ticket
-} from '../../base/removal.js'
-import { whenSettled } from '../../util/clock.js'
-import { repetitionOf } from '../broadcast/machine.js'
-import type { Applier } from '../applier.js'
-import type { Completer } from './completer.js'
-import type { StoreOutcome, Setter } from './setter.js'
-import type { Subject } from './subjects.js'
-import type { Caller, WriteCalls } from './write-calls.js'
+} from '../../base/removal.ts'
+import { whenSettled } from '../../util/clock.ts'
+import { repetitionOf } from '../broadcast/machine.ts'
+import type { Applier } from '../applier.ts'
+import type { Completer } from './completer.ts'
+import type { StoreOutcome, Setter } from './setter.ts'
+import type { Subject } from './subjects.ts'
+import type { Caller, WriteCalls } from './write-calls.ts'
 
 export interface WriteParts {
   readonly applier: Applier

@@ -1,11 +1,11 @@
 // Lets the sets of a burst wait in a backlog. Later calls find them in open-writes.ts, and begin or replace them.
 
-import { Backlog } from '../../base/backlog.js'
-import { COST, type CallBudget } from '../../base/call-budget.js'
-import { onAbortOf } from '../../util/abort-signal.js'
-import { subjectsOfValue, type SubjectIndex } from './subjects.js'
-import type { NewValue } from '../../base/removal.js'
-import type { WriteCalls } from './write-calls.js'
+import { Backlog } from '../../base/backlog.ts'
+import { COST, type CallBudget } from '../../base/call-budget.ts'
+import { onAbortOf } from '../../util/abort-signal.ts'
+import { subjectsOfValue, type SubjectIndex } from './subjects.ts'
+import type { NewValue } from '../../base/removal.ts'
+import type { WriteCalls } from './write-calls.ts'
 
 export interface QueuedSet {
   readonly newValue: NewValue

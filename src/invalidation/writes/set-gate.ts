@@ -7,19 +7,19 @@
 //
 // The sets of a key take effect in the order of their arrival, but none waits for an earlier one.
 
-import { IS_AWAITED, REPLICATING, type Setting } from '../../rpc/messages/invalidation.js'
-import { removalOf, type NewValue, type Ticket } from '../../base/removal.js'
-import { whenSettled } from '../../util/clock.js'
-import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../util/time-windows.js'
-import { repetitionOf, type RequestOrigin } from '../broadcast/machine.js'
-import { mayCallerLeave } from './set-ticket.js'
-import { SubjectIndex, type Subject } from './subjects.js'
-import type { CatchUp } from '../catch-up/catch-up.js'
-import type { ReadFence } from '../catch-up/read-fence.js'
-import type { Ports } from '../ports.js'
-import type { RemovalLog } from '../removal-log.js'
-import type { OwnRemovals } from '../fills/fill-check.js'
-import type { SetOwner } from './set-owner.js'
+import { IS_AWAITED, REPLICATING, type Setting } from '../../rpc/messages/invalidation.ts'
+import { removalOf, type NewValue, type Ticket } from '../../base/removal.ts'
+import { whenSettled } from '../../util/clock.ts'
+import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../util/time-windows.ts'
+import { repetitionOf, type RequestOrigin } from '../broadcast/machine.ts'
+import { mayCallerLeave } from './set-ticket.ts'
+import { SubjectIndex, type Subject } from './subjects.ts'
+import type { CatchUp } from '../catch-up/catch-up.ts'
+import type { ReadFence } from '../catch-up/read-fence.ts'
+import type { Ports } from '../ports.ts'
+import type { RemovalLog } from '../removal-log.ts'
+import type { OwnRemovals } from '../fills/fill-check.ts'
+import type { SetOwner } from './set-owner.ts'
 
 /** The parts of the removal protocol that a set passes through. */
 interface SetParts {

@@ -9,16 +9,16 @@
 // sends the last checkpoint that it had when it stored the value. The removals up to there are older than the value,
 // and only the few after it need a look, however long the log is.
 
-import { REPLICATE, type ReplicaReceipt, type Replica, type Setting } from '../../rpc/messages/invalidation.js'
-import { concerns, removalOf } from '../../base/removal.js'
-import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
-import { repetitionOf } from '../broadcast/machine.js'
-import { mayCallerLeave } from './set-ticket.js'
-import type { Applier } from '../applier.js'
-import type { Bars } from '../broadcast/bars.js'
-import type { FillNotices } from '../fills/fill-notices.js'
-import type { Ports } from '../ports.js'
-import type { IsOlder, RemovalLog } from '../removal-log.js'
+import { REPLICATE, type ReplicaReceipt, type Replica, type Setting } from '../../rpc/messages/invalidation.ts'
+import { concerns, removalOf } from '../../base/removal.ts'
+import { INVALIDATION_TIMEOUT } from '../../util/time-windows.ts'
+import { repetitionOf } from '../broadcast/machine.ts'
+import { mayCallerLeave } from './set-ticket.ts'
+import type { Applier } from '../applier.ts'
+import type { Bars } from '../broadcast/bars.ts'
+import type { FillNotices } from '../fills/fill-notices.ts'
+import type { Ports } from '../ports.ts'
+import type { IsOlder, RemovalLog } from '../removal-log.ts'
 
 interface SetHolderParts {
   readonly removalLog: RemovalLog

@@ -1,21 +1,21 @@
 // Stores the value of a set at the key's owner, and sends it to the members that answer for the key if the owner does
 // not. set-holder.ts is the other end.
 
-import { GroupNotFoundError } from '../../base/errors.js'
-import { FILL, HEARD, REPLACE, REPLICATE, STORE, type Replica, type Setting } from '../../rpc/messages/invalidation.js'
-import { removalOf, type Announced, type NewValue, type Ticket } from '../../base/removal.js'
-import { MAX_MEMBERS } from '../../util/constants.js'
-import { dropOldest } from '../../util/limits.js'
-import { ANSWER_TIME, TICK } from '../../util/patience.js'
-import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../util/time-windows.js'
-import { mayCallerLeave } from './set-ticket.js'
-import type { Applier } from '../applier.js'
-import type { Broadcaster } from '../broadcast/broadcaster.js'
-import type { RequestOrigin } from '../broadcast/machine.js'
-import type { FillCheck } from '../fills/fill-check.js'
-import type { FillNotices } from '../fills/fill-notices.js'
-import type { InvalidatedGroup, Ports } from '../ports.js'
-import type { RemovalLog } from '../removal-log.js'
+import { GroupNotFoundError } from '../../base/errors.ts'
+import { FILL, HEARD, REPLACE, REPLICATE, STORE, type Replica, type Setting } from '../../rpc/messages/invalidation.ts'
+import { removalOf, type Announced, type NewValue, type Ticket } from '../../base/removal.ts'
+import { MAX_MEMBERS } from '../../util/constants.ts'
+import { dropOldest } from '../../util/limits.ts'
+import { ANSWER_TIME, TICK } from '../../util/patience.ts'
+import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../util/time-windows.ts'
+import { mayCallerLeave } from './set-ticket.ts'
+import type { Applier } from '../applier.ts'
+import type { Broadcaster } from '../broadcast/broadcaster.ts'
+import type { RequestOrigin } from '../broadcast/machine.ts'
+import type { FillCheck } from '../fills/fill-check.ts'
+import type { FillNotices } from '../fills/fill-notices.ts'
+import type { InvalidatedGroup, Ports } from '../ports.ts'
+import type { RemovalLog } from '../removal-log.ts'
 
 /** The options of a request that asks a member to store a value. */
 export const PATIENTLY = { timeout: INVALIDATION_TIMEOUT }

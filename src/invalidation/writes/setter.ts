@@ -1,18 +1,18 @@
 // Gets the value of a set to the key's owner, which stores it in set-owner.ts.
 
-import { GroupNotFoundError, OwnerUnreachableError } from '../../base/errors.js'
-import { STORE, type Setting } from '../../rpc/messages/invalidation.js'
-import { LargePacketsLostError } from '../../rpc/peer.js'
-import { RETRY } from '../../util/patience.js'
-import { retry } from '../../util/retry.js'
-import { PATIENTLY } from './set-owner.js'
-import { newSetTicket } from './set-ticket.js'
-import { isAwaited, type Caller } from './write-calls.js'
-import type { Announced, NewValue, Ticket } from '../../base/removal.js'
-import type { Broadcaster } from '../broadcast/broadcaster.js'
-import type { Ports } from '../ports.js'
-import type { Completer } from './completer.js'
-import type { SetGate } from './set-gate.js'
+import { GroupNotFoundError, OwnerUnreachableError } from '../../base/errors.ts'
+import { STORE, type Setting } from '../../rpc/messages/invalidation.ts'
+import { LargePacketsLostError } from '../../rpc/peer.ts'
+import { RETRY } from '../../util/patience.ts'
+import { retry } from '../../util/retry.ts'
+import { PATIENTLY } from './set-owner.ts'
+import { newSetTicket } from './set-ticket.ts'
+import { isAwaited, type Caller } from './write-calls.ts'
+import type { Announced, NewValue, Ticket } from '../../base/removal.ts'
+import type { Broadcaster } from '../broadcast/broadcaster.ts'
+import type { Ports } from '../ports.ts'
+import type { Completer } from './completer.ts'
+import type { SetGate } from './set-gate.ts'
 
 /**
  * How the first step of a set has ended. 'fill' = the set is complete, and needs no broadcast. 'lost' = the owner had

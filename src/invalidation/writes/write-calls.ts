@@ -2,13 +2,13 @@
 // aborts, when `maxWriteWait` has passed, or when the node stops.
 
 import { NotStartedError } from '@libp2p/interface'
-import { COST, CallBudget } from '../../base/call-budget.js'
-import { InvalidationIncompleteError, messageOf, notStarted } from '../../base/errors.js'
-import { abortReason, onAbortOf } from '../../util/abort-signal.js'
-import { inNextRound, type Timer } from '../../util/clock.js'
-import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
-import type { Ports } from '../ports.js'
-import type { EarlyWrites } from './early-writes.js'
+import { COST, CallBudget } from '../../base/call-budget.ts'
+import { InvalidationIncompleteError, messageOf, notStarted } from '../../base/errors.ts'
+import { abortReason, onAbortOf } from '../../util/abort-signal.ts'
+import { inNextRound, type Timer } from '../../util/clock.ts'
+import { INVALIDATION_TIMEOUT } from '../../util/time-windows.ts'
+import type { Ports } from '../ports.ts'
+import type { EarlyWrites } from './early-writes.ts'
 
 /** Milliseconds between two warnings of failed writes. The metric counts them all. */
 const REPORT_INTERVAL = 10_000

@@ -1,10 +1,10 @@
 // The codec of a store, which keeps values as other members encoded them. It learns the format from the first value,
 // and can decode it if it is a built-in one.
 
-import { DEFAULT_FORMAT } from '../../util/constants.js'
-import { bytes, formatOf, json } from './built-in.js'
-import { messagePack } from './message-pack.js'
-import type { Codec } from '../../base/types/group.js'
+import { DEFAULT_FORMAT } from '../../util/constants.ts'
+import { bytes, formatOf, json } from './built-in.ts'
+import { messagePack } from './message-pack.ts'
+import type { Codec } from '../../base/types/group.ts'
 
 export class AnyCodec implements Codec<unknown> {
   /** The format of the stored values; '' = not known yet, or it has no name. */

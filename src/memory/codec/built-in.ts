@@ -1,15 +1,15 @@
 // The codecs `bytes` and `json`, and how the codecs that come with groupcache are recognised.
 
 import { markAsUntransferable } from 'node:worker_threads'
-import { bufferOf } from '../../util/bytes.js'
-import { DEFAULT_FORMAT, MAX_PACKED_BYTES } from '../../util/constants.js'
-import { showType } from '../../base/errors.js'
-import { ofProcess } from '../../util/of-process.js'
-import { measureJson } from './json-size.js'
-import { SizeBudget } from './size-budget.js'
-import type { Codec } from '../../base/types/group.js'
-import type { ReportLoss } from './kinds.js'
-import type { LearnedClasses } from './learned-classes.js'
+import { bufferOf } from '../../util/bytes.ts'
+import { DEFAULT_FORMAT, MAX_PACKED_BYTES } from '../../util/constants.ts'
+import { showType } from '../../base/errors.ts'
+import { ofProcess } from '../../util/of-process.ts'
+import { measureJson } from './json-size.ts'
+import { SizeBudget } from './size-budget.ts'
+import type { Codec } from '../../base/types/group.ts'
+import type { ReportLoss } from './kinds.ts'
+import type { LearnedClasses } from './learned-classes.ts'
 
 /**
  * Like `encode`, but reports how instances of classes were converted, and throws once the budget is exceeded.

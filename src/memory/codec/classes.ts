@@ -8,9 +8,9 @@
 // - Mongoose documents; see mongoose.ts
 
 import { isDeepStrictEqual, types } from 'node:util'
-import { refuse } from '../../base/validation.js'
-import { dehydrate, hydrate, isModel, type Document } from './mongoose.js'
-import { isScalar, isTemporal } from './scalars.js'
+import { refuse } from '../../base/validation.ts'
+import { dehydrate, hydrate, isModel, type Document } from './mongoose.ts'
+import { isScalar, isTemporal } from './scalars.ts'
 
 /** A class, with the static members that matter here. */
 export interface ListedClass {

@@ -1,23 +1,23 @@
 // The entry of the codecs, which turn values into bytes and back.
 
-export { bytes, json } from './built-in.js'
-export { messagePack } from './message-pack.js'
+export { bytes, json } from './built-in.ts'
+export { messagePack } from './message-pack.ts'
 
 /** @internal */
-export { AnyCodec } from './any-codec.js'
+export { AnyCodec } from './any-codec.ts'
 /** @internal */
-export { encodeWith, formatOf, isFresh, learnedBy, markAs, onlyReads } from './built-in.js'
+export { encodeWith, formatOf, isFresh, learnedBy, markAs, onlyReads } from './built-in.ts'
 /** @internal */
-export { unpackExactly } from './byte-order-mark.js'
+export { unpackExactly } from './byte-order-mark.ts'
 /** @internal */
-export { adviceFor, classesOption, type Classes } from './classes.js'
+export { adviceFor, classesOption, type Classes } from './classes.ts'
 /** @internal */
-export { namesClasses, type LearnedClasses } from './learned-classes.js'
+export { namesClasses, type LearnedClasses } from './learned-classes.ts'
 /** @internal */
-export { messagePackWith } from './message-pack.js'
+export { messagePackWith } from './message-pack.ts'
 /** @internal */
-export { isPlainList } from './plain.js'
+export { isPlainList } from './plain.ts'
 /** @internal */
-export { isScalar } from './scalars.js'
+export { isScalar } from './scalars.ts'
 /** @internal */
-export { SizeBudget } from './size-budget.js'
+export { SizeBudget } from './size-budget.ts'

@@ -1,7 +1,7 @@
 // Measures a value before JSON.stringify gets it. Only a replacer could stop that midway, and it doubles the time.
 
-import { minBytes } from './plain.js'
-import type { SizeBudget } from './size-budget.js'
+import { minBytes } from './plain.ts'
+import type { SizeBudget } from './size-budget.ts'
 
 /** A circular value soon gets this deep and most others never do, so ancestors are recorded only from here on. */
 const SUSPECT_DEPTH = 8

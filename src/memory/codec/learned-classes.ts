@@ -6,9 +6,9 @@
 
 import { C1, Unpackr } from 'msgpackr/pack'
 import { types } from 'node:util'
-import { hash32 } from '../../ring/hash-ring.js'
-import { dropOldest } from '../../util/limits.js'
-import { nameOf, type ListedClass } from './classes.js'
+import { hash32 } from '../../ring/hash-ring.ts'
+import { dropOldest } from '../../util/limits.ts'
+import { nameOf, type ListedClass } from './classes.ts'
 
 /** The first bytes of `[C1, 'classes', ids, value]`. */
 const HEAD = Buffer.from('\x94\xc1\xa7classes', 'latin1')

@@ -2,7 +2,7 @@
 // its length to write it, and V8 decodes UTF-8 that is not ASCII four times as slowly as Node's own transcoder.
 
 import buffer from 'node:buffer'
-import { bufferOf } from '../../util/bytes.js'
+import { bufferOf } from '../../util/bytes.ts'
 
 /** For shorter strings, the calls into Node.js cost more than they save. */
 export const LONG_TEXT = 4_096

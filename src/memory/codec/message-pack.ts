@@ -1,17 +1,17 @@
 // The default codec: MessagePack by msgpackr, with kinds of our own for what it has no form for.
 
 import { Packr, RESET_BUFFER_MODE, Unpackr } from 'msgpackr/pack'
-import { hash32 } from '../../ring/hash-ring.js'
-import { DEFAULT_FORMAT } from '../../util/constants.js'
-import { builtIn } from './built-in.js'
-import { fromPlain, toPlain, type ReportLoss, type RoundTrip } from './kinds.js'
-import { ClassTable, LearnedClasses } from './learned-classes.js'
-import { LONG_TEXT, packLongText, unpackLongText } from './long-text.js'
-import { isPlain, isPlainlyRead } from './plain.js'
-import { RecordShapes } from './record-shapes.js'
-import { SizeBudget } from './size-budget.js'
-import { signatureOf, type Classes } from './classes.js'
-import type { Codec } from '../../base/types/group.js'
+import { hash32 } from '../../ring/hash-ring.ts'
+import { DEFAULT_FORMAT } from '../../util/constants.ts'
+import { builtIn } from './built-in.ts'
+import { fromPlain, toPlain, type ReportLoss, type RoundTrip } from './kinds.ts'
+import { ClassTable, LearnedClasses } from './learned-classes.ts'
+import { LONG_TEXT, packLongText, unpackLongText } from './long-text.ts'
+import { isPlain, isPlainlyRead } from './plain.ts'
+import { RecordShapes } from './record-shapes.ts'
+import { SizeBudget } from './size-budget.ts'
+import { signatureOf, type Classes } from './classes.ts'
+import type { Codec } from '../../base/types/group.ts'
 
 const FIRST_BUFFER = 8 * 1024
 const MAX_KEPT_BUFFER = 64 * 1024

@@ -1,7 +1,7 @@
 // Recognises plain data, which msgpackr writes and reads as it is. Nearly all values are plain, which is why these
 // checks make no copy. kinds.ts converts the others.
 
-import type { SizeBudget } from './size-budget.js'
+import type { SizeBudget } from './size-budget.ts'
 
 export const MAX_DEPTH = 500
 /** The views that msgpackr has a form for. */

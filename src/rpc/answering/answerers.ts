@@ -1,8 +1,8 @@
 // What this node does for other members, by the kind of their request.
 
-import { PING } from '../messages/cluster.js'
-import type { Message } from '../messages/message.js'
-import type { GetHandler, ReplyStream } from './served-get.js'
+import { PING } from '../messages/cluster.ts'
+import type { Message } from '../messages/message.ts'
+import type { GetHandler, ReplyStream } from './served-get.ts'
 
 /**
  * Answers a request of any other kind. May throw or reject with anything. Bytes in the question are a view of the

@@ -3,7 +3,7 @@
 // What arrives is answered at once, up to FRAMES_PER_TURN. A stream that has brought more waits with the rest. One
 // waiting stream has a turn in each round of the event loop, so many busy peers hold up the others no longer than one.
 
-import { nextRound } from '../../util/clock.js'
+import { nextRound } from '../../util/clock.ts'
 
 /** Each key of a GET that begins a load counts as a frame. More of these would make rounds long. */
 export const FRAMES_PER_TURN = 256

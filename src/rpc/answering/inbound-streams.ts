@@ -1,10 +1,10 @@
 // The streams on which one peer sends requests to this node, and the leases that it holds through them.
 
-import { ConnectionLostError } from '../../base/errors.js'
-import { MAX_PEER_STREAMS } from '../../util/constants.js'
-import { LEASE } from '../../util/time-windows.js'
-import { RequestQuota, type RequestQuotas } from './request-quota.js'
-import { Responder, type ResponderSettings } from './responder.js'
+import { ConnectionLostError } from '../../base/errors.ts'
+import { MAX_PEER_STREAMS } from '../../util/constants.ts'
+import { LEASE } from '../../util/time-windows.ts'
+import { RequestQuota, type RequestQuotas } from './request-quota.ts'
+import { Responder, type ResponderSettings } from './responder.ts'
 import type { Stream } from '@libp2p/interface'
 
 export interface InboundSettings extends ResponderSettings {

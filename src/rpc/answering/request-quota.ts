@@ -1,7 +1,7 @@
 // Caps the requests of one peer that this node works on, over all the peer's streams.
 
-import { MAX_SERVED_BYTES, MAX_SERVED_REQUESTS } from '../../util/constants.js'
-import { Status, type Failure } from '../wire/frames.js'
+import { MAX_SERVED_BYTES, MAX_SERVED_REQUESTS } from '../../util/constants.ts'
+import { Status, type Failure } from '../wire/frames.ts'
 
 /** Removals are counted separately: see {@link Message.quota}. */
 export type RequestQuotas = Readonly<Record<'requests' | 'removals', RequestQuota>>

@@ -1,14 +1,14 @@
 // A peer's request for the values of some keys, and the means to answer each key, at once or later.
 
-import { SERVE, traceOf, traced, type Carrier } from '../../base/tracing.js'
-import { writeFrame } from '../messages/message.js'
-import { TURN } from '../messages/read.js'
-import { FrameType, Status, type Failure } from '../wire/frames.js'
-import { toFailure } from '../wire/remote-failure.js'
-import type { StreamTurns } from '../turns.js'
-import type { Ask, Grant, Value } from '../wire/ask.js'
-import type { Outbox } from '../streams/outbox.js'
-import type { RequestQuotas } from './request-quota.js'
+import { SERVE, traceOf, traced, type Carrier } from '../../base/tracing.ts'
+import { writeFrame } from '../messages/message.ts'
+import { TURN } from '../messages/read.ts'
+import { FrameType, Status, type Failure } from '../wire/frames.ts'
+import { toFailure } from '../wire/remote-failure.ts'
+import type { StreamTurns } from '../turns.ts'
+import type { Ask, Grant, Value } from '../wire/ask.ts'
+import type { Outbox } from '../streams/outbox.ts'
+import type { RequestQuotas } from './request-quota.ts'
 
 /** Answers the keys of a GET, at once or later. If it throws or rejects, all keys that are still open fail. */
 export type GetHandler = (request: ServedGet) => void | Promise<void>

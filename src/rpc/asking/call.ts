@@ -1,13 +1,13 @@
 // Any request but a GET: it has one answer, which settles a promise.
 
-import { PendingRequest, notOpen } from './pending-request.js'
-import { readFrame, writeFrame, type Message } from '../messages/message.js'
-import { toError } from '../wire/remote-failure.js'
+import { PendingRequest, notOpen } from './pending-request.ts'
+import { readFrame, writeFrame, type Message } from '../messages/message.ts'
+import { toError } from '../wire/remote-failure.ts'
 import type { PeerId } from '@libp2p/interface'
-import type { Lease } from '../../memory/lease.js'
-import type { Failure } from '../wire/frames.js'
-import type { Outbox } from '../streams/outbox.js'
-import type { KeyOfGroup } from '../messages/read.js'
+import type { Lease } from '../../memory/lease.ts'
+import type { Failure } from '../wire/frames.ts'
+import type { Outbox } from '../streams/outbox.ts'
+import type { KeyOfGroup } from '../messages/read.ts'
 
 export class Call<Question, Answer> extends PendingRequest {
   readonly kind: Message<Question, Answer>

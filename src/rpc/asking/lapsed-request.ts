@@ -1,11 +1,11 @@
 // Takes the place of an open request whose lease has lapsed, and which is repeated under other ids. It keeps the old
 // ids taken until their answers have come, and discards those.
 
-import { readFrame } from '../messages/message.js'
-import { RELEASE, TURN } from '../messages/read.js'
-import { PendingRequest } from './pending-request.js'
-import type { Message } from '../messages/message.js'
-import type { Failure } from '../wire/frames.js'
+import { readFrame } from '../messages/message.ts'
+import { RELEASE, TURN } from '../messages/read.ts'
+import { PendingRequest } from './pending-request.ts'
+import type { Message } from '../messages/message.ts'
+import type { Failure } from '../wire/frames.ts'
 
 interface Callable { call<Question, Answer> (message: Message<Question, Answer>, question: Question): Promise<Answer> }
 

@@ -2,16 +2,16 @@
 // failure.
 
 import { TimeoutError, type Logger, type PeerId } from '@libp2p/interface'
-import { within } from '../../util/clock.js'
-import { MAX_PENDING_REQUESTS } from '../../util/constants.js'
-import { CONNECT_TIMEOUT, TICK } from '../../util/patience.js'
-import { LEASE } from '../../util/time-windows.js'
-import { ConnectionLostError, OverloadedError, PeerUnreachableError, messageOf, notStarted } from '../../base/errors.js'
-import { LeakyCount } from '../../util/leaky-count.js'
-import { isRefusal } from '../../transport/error-texts.js'
-import { Requester, type RequesterSettings } from './requester.js'
-import type { Silence } from '../liveness/silence.js'
-import type { Route, StreamOpener } from '../connections/stream-opener.js'
+import { within } from '../../util/clock.ts'
+import { MAX_PENDING_REQUESTS } from '../../util/constants.ts'
+import { CONNECT_TIMEOUT, TICK } from '../../util/patience.ts'
+import { LEASE } from '../../util/time-windows.ts'
+import { ConnectionLostError, OverloadedError, PeerUnreachableError, messageOf, notStarted } from '../../base/errors.ts'
+import { LeakyCount } from '../../util/leaky-count.ts'
+import { isRefusal } from '../../transport/error-texts.ts'
+import { Requester, type RequesterSettings } from './requester.ts'
+import type { Silence } from '../liveness/silence.ts'
+import type { Route, StreamOpener } from '../connections/stream-opener.ts'
 
 /** What the links to all peers have in common. */
 export interface LinkSettings extends RequesterSettings {

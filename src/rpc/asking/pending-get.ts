@@ -1,18 +1,18 @@
 // A request for the values of some keys. Every get of another member's key passes here, so it uses no promise, and
 // nothing for each key but one number.
 
-import { RPC, begin, finish, traceOf, type RpcTrace } from '../../base/tracing.js'
-import { FrameType, readBare, readValue, type Failure } from '../wire/frames.js'
-import { PendingRequest, notOpen, type SilenceLimit } from './pending-request.js'
-import { ProtocolViolationError } from '../../base/errors.js'
-import { isTimeout } from '../../util/cancellation.js'
-import { readFrame } from '../messages/message.js'
-import { TURN } from '../messages/read.js'
-import { toError } from '../wire/remote-failure.js'
+import { RPC, begin, finish, traceOf, type RpcTrace } from '../../base/tracing.ts'
+import { FrameType, readBare, readValue, type Failure } from '../wire/frames.ts'
+import { PendingRequest, notOpen, type SilenceLimit } from './pending-request.ts'
+import { ProtocolViolationError } from '../../base/errors.ts'
+import { isTimeout } from '../../util/cancellation.ts'
+import { readFrame } from '../messages/message.ts'
+import { TURN } from '../messages/read.ts'
+import { toError } from '../wire/remote-failure.ts'
 import type { PeerId } from '@libp2p/interface'
-import type { Lease } from '../../memory/lease.js'
-import type { Outbox } from '../streams/outbox.js'
-import type { Ask, Grant, Value } from '../wire/ask.js'
+import type { Lease } from '../../memory/lease.ts'
+import type { Outbox } from '../streams/outbox.ts'
+import type { Ask, Grant, Value } from '../wire/ask.ts'
 
 /** Takes the results of a get. Each key is answered, is granted or fails. No method may throw. */
 export interface GetReceiver {

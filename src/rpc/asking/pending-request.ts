@@ -1,11 +1,11 @@
 // What the asking end of a stream knows of any request, from when it is made until it is answered.
 
-import { ConnectionLostError, ProtocolViolationError } from '../../base/errors.js'
+import { ConnectionLostError, ProtocolViolationError } from '../../base/errors.ts'
 import type { PeerId } from '@libp2p/interface'
-import type { Lease } from '../../memory/lease.js'
-import type { Failure } from '../wire/frames.js'
-import type { Message } from '../messages/message.js'
-import type { Outbox } from '../streams/outbox.js'
+import type { Lease } from '../../memory/lease.ts'
+import type { Failure } from '../wire/frames.ts'
+import type { Message } from '../messages/message.ts'
+import type { Outbox } from '../streams/outbox.ts'
 
 /** The low bits of an id are the index of a key in its request, so no key needs an entry of its own in any table. */
 export const INDEX_BITS = 14

@@ -1,13 +1,13 @@
 // Puts requests on the stream to one peer. It waits for the stream, refuses what the peer or the network cannot take,
 // and repeats a request whose stream was lost, or whose lease has lapsed.
 
-import { ConnectionLostError, PeerUnreachableError } from '../../base/errors.js'
-import { rightAfter, within } from '../../util/clock.js'
-import { BRIEF_FALLBACK } from '../../util/constants.js'
-import { TICK } from '../../util/patience.js'
-import { Call } from './call.js'
-import { LeaseLapsedError, type PendingRequest } from './pending-request.js'
-import type { Link, LinkSettings } from './link.js'
+import { ConnectionLostError, PeerUnreachableError } from '../../base/errors.ts'
+import { rightAfter, within } from '../../util/clock.ts'
+import { BRIEF_FALLBACK } from '../../util/constants.ts'
+import { TICK } from '../../util/patience.ts'
+import { Call } from './call.ts'
+import { LeaseLapsedError, type PendingRequest } from './pending-request.ts'
+import type { Link, LinkSettings } from './link.ts'
 
 /** Milliseconds within which a member that stops usually closes its connections, once it has ended its streams. */
 export const CLOSING_TIME = 2 * TICK

@@ -2,9 +2,9 @@
 // CONNECT_TIMEOUT. When many members start at once and lack CPU time, all handshakes would share it, none would end in
 // time, and all would begin again, forever. So a process whose event loop is late makes few at a time.
 
-import { pause, systemClock, type Clock } from '../../util/clock.js'
-import { Concurrency } from '../../util/concurrency.js'
-import { ANSWER_TIME, TICK } from '../../util/patience.js'
+import { pause, systemClock, type Clock } from '../../util/clock.ts'
+import { Concurrency } from '../../util/concurrency.ts'
+import { ANSWER_TIME, TICK } from '../../util/patience.ts'
 
 const MAX_DIALS = 4
 /**

@@ -5,14 +5,14 @@
 //   asker ── "to …" ──► relay ── "from …" ──► member
 //   asker ◄──── "" ──── relay ◄───── "" ───── member      from now on the relay forwards all bytes
 
-import { rightAfter, within, type Clock } from '../../util/clock.js'
-import { ANSWER_TIME } from '../../util/patience.js'
-import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError, messageOf } from '../../base/errors.js'
-import { parsePeerId, peerIdOf } from '../../transport/addresses.js'
-import { BackPressure } from '../streams/back-pressure.js'
-import { onEnd } from '../streams/streams.js'
-import { ProtocolHandler, type ProtocolInit } from '../streams/protocol-handler.js'
-import type { Dialler } from './dialler.js'
+import { rightAfter, within, type Clock } from '../../util/clock.ts'
+import { ANSWER_TIME } from '../../util/patience.ts'
+import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError, messageOf } from '../../base/errors.ts'
+import { parsePeerId, peerIdOf } from '../../transport/addresses.ts'
+import { BackPressure } from '../streams/back-pressure.ts'
+import { onEnd } from '../streams/streams.ts'
+import { ProtocolHandler, type ProtocolInit } from '../streams/protocol-handler.ts'
+import type { Dialler } from './dialler.ts'
 import type { PeerId, Stream, StreamHandler, StreamMessageEvent } from '@libp2p/interface'
 
 interface RelayInit extends ProtocolInit {

@@ -1,13 +1,13 @@
 // Opens a stream to a peer: on a direct connection, or through a third member that reaches both.
 
-import { within, type Clock } from '../../util/clock.js'
-import { messageOf } from '../../base/errors.js'
-import { Concurrency } from '../../util/concurrency.js'
-import { ANSWER_TIME, STALL_TIME, TICK } from '../../util/patience.js'
-import { isRefusal } from '../../transport/error-texts.js'
-import type { Reachability } from '../../membership/reachability.js'
-import type { Dialler } from './dialler.js'
-import type { Relay } from './relay.js'
+import { within, type Clock } from '../../util/clock.ts'
+import { messageOf } from '../../base/errors.ts'
+import { Concurrency } from '../../util/concurrency.ts'
+import { ANSWER_TIME, STALL_TIME, TICK } from '../../util/patience.ts'
+import { isRefusal } from '../../transport/error-texts.ts'
+import type { Reachability } from '../../membership/reachability.ts'
+import type { Dialler } from './dialler.ts'
+import type { Relay } from './relay.ts'
 import type { Logger, PeerId, Stream } from '@libp2p/interface'
 
 interface StreamOpenerInit {

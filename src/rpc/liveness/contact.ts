@@ -17,8 +17,8 @@
 // 3. While copies are held under the lease, or requests are open, a ping renews it in time.
 // 4. The end of the stream is the end of the lease.
 
-import { Lease } from '../../memory/lease.js'
-import { LEASE } from '../../util/time-windows.js'
+import { Lease } from '../../memory/lease.ts'
+import { LEASE } from '../../util/time-windows.ts'
 
 /** Milliseconds after which a lease is renewed: the ping has to be answered before it ends. */
 const RENEW_AFTER = LEASE / 2

@@ -3,7 +3,7 @@
 // A peer that only takes long to load a value still answers pings. So silence begins with a ping, and ends with any
 // answer. Each user of this record has its own limit for the silence.
 
-import type { Clock } from '../../util/clock.js'
+import type { Clock } from '../../util/clock.ts'
 
 export class Silence {
   /** When the peer last sent any part of an answer. */

@@ -7,9 +7,9 @@
 // delays share their checks. Otherwise the checks for a delay of 20 ms would keep restarting the count for a delay of
 // 500 ms.
 
-import { rightAfter, type Clock } from '../../util/clock.js'
-import { STALL_TIME, TICK } from '../../util/patience.js'
-import type { Silence } from './silence.js'
+import { rightAfter, type Clock } from '../../util/clock.ts'
+import { STALL_TIME, TICK } from '../../util/patience.ts'
+import type { Silence } from './silence.ts'
 
 /**
  * The number of checks within the delay of a wait. After one check without an answer, this node pings the peer. After

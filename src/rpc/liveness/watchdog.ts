@@ -3,12 +3,12 @@
 // itself when there is nothing to watch.
 
 import { TimeoutError } from '@libp2p/interface'
-import { ANSWER_TIME, STALL_TIME } from '../../util/patience.js'
-import { LEASE } from '../../util/time-windows.js'
-import type { Clock, Timer } from '../../util/clock.js'
-import type { Contact } from './contact.js'
-import type { SilenceLimit } from '../asking/pending-request.js'
-import type { Silence } from './silence.js'
+import { ANSWER_TIME, STALL_TIME } from '../../util/patience.ts'
+import { LEASE } from '../../util/time-windows.ts'
+import type { Clock, Timer } from '../../util/clock.ts'
+import type { Contact } from './contact.ts'
+import type { SilenceLimit } from '../asking/pending-request.ts'
+import type { Silence } from './silence.ts'
 
 /** The asking end of the stream. */
 export interface Watched {

@@ -1,7 +1,7 @@
 // All kinds of requests, for code that lists them.
 
-export * from './cluster.js'
-export * from './invalidation.js'
-export * from './read.js'
-export * from './touch.js'
-export * from './transfer.js'
+export * from './cluster.ts'
+export * from './invalidation.ts'
+export * from './read.ts'
+export * from './touch.ts'
+export * from './transfer.ts'

@@ -1,15 +1,15 @@
 // The requests about members: their health, their figures, and what they hold.
 
-import { ProtocolViolationError } from '../../base/errors.js'
-import { MAX_RECORD_BYTES } from '../../util/constants.js'
-import { readFigures, readQuestion, writeFigures, writeQuestion, type FiguresQuestion } from '../wire/figures.js'
-import type { Figures } from '../../usage/index.js'
-import { decodeRecord, encodeRecord } from '../wire/record-codec.js'
-import { list, oneOf, shortText, struct, text, u16, u32, whole, type Layout } from './layout.js'
-import { DONE, WHETHER, answer, done, type FrameBody, type Message } from './message.js'
-import type { NewsBatch } from '../../membership/context.js'
-import type { MemberRecord } from '../../membership/member-record.js'
-import type { PollAnswer } from '../../membership/reachability.js'
+import { ProtocolViolationError } from '../../base/errors.ts'
+import { MAX_RECORD_BYTES } from '../../util/constants.ts'
+import { readFigures, readQuestion, writeFigures, writeQuestion, type FiguresQuestion } from '../wire/figures.ts'
+import type { Figures } from '../../usage/index.ts'
+import { decodeRecord, encodeRecord } from '../wire/record-codec.ts'
+import { list, oneOf, shortText, struct, text, u16, u32, whole, type Layout } from './layout.ts'
+import { DONE, WHETHER, answer, done, type FrameBody, type Message } from './message.ts'
+import type { NewsBatch } from '../../membership/context.ts'
+import type { MemberRecord } from '../../membership/member-record.ts'
+import type { PollAnswer } from '../../membership/reachability.ts'
 
 export const PING: Message<void, void> = {
   name: 'ping',

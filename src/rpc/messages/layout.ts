@@ -1,8 +1,8 @@
 // Declares the fields of a message once, for both writing and reading.
 
-import { ProtocolViolationError } from '../../base/errors.js'
-import { ttlCode, ttlOf } from '../wire/frames.js'
-import { readTicket, type FrameBody } from './message.js'
+import { ProtocolViolationError } from '../../base/errors.ts'
+import { ttlCode, ttlOf } from '../wire/frames.ts'
+import { readTicket, type FrameBody } from './message.ts'
 
 /** How a value is written and read. */
 export type Layout<T> = Pick<FrameBody<T>, 'write' | 'read'>

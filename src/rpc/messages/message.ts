@@ -6,14 +6,14 @@
 // 2. Answer it with `answerers.on(KIND, …)`, next to the other handlers of its area.
 // 3. Send it with `peer.call(KIND, question)`, to a peer for which `peer.speaks(KIND)` is true.
 
-import { ProtocolViolationError } from '../../base/errors.js'
-import { FieldReader } from '../wire/field-reader.js'
-import { FieldWriter } from '../wire/field-writer.js'
-import { HEAD_BYTES } from '../wire/frames.js'
-import type { Lease } from '../../memory/lease.js'
-import type { FrameWriter } from '../wire/frame-writer.js'
-import type { Ticket } from '../../base/removal.js'
-import type { Version } from '../wire/versions.js'
+import { ProtocolViolationError } from '../../base/errors.ts'
+import { FieldReader } from '../wire/field-reader.ts'
+import { FieldWriter } from '../wire/field-writer.ts'
+import { HEAD_BYTES } from '../wire/frames.ts'
+import type { Lease } from '../../memory/lease.ts'
+import type { FrameWriter } from '../wire/frame-writer.ts'
+import type { Ticket } from '../../base/removal.ts'
+import type { Version } from '../wire/versions.ts'
 
 /** What travels in a frame behind its type and id. */
 export interface FrameBody<T> {

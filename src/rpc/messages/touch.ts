@@ -1,8 +1,8 @@
 // The request that gives a value a new lifetime; see invalidation/writes/toucher.ts.
 
-import { flag, lifetime, oneOf, shortText, struct, text, u32, whole } from './layout.js'
-import { answer, type Message } from './message.js'
-import type { Ticket } from '../../base/removal.js'
+import { flag, lifetime, oneOf, shortText, struct, text, u32, whole } from './layout.ts'
+import { answer, type Message } from './message.ts'
+import type { Ticket } from '../../base/removal.ts'
 
 export interface Touch {
   /** That of the set, if the owner has to make one. */

@@ -1,10 +1,10 @@
 // The requests that move values and ring positions between members.
 
-import { MAX_NAME_BYTES } from '../../util/constants.js'
-import { f64, numbers, oneOf, shortText, struct, whole } from './layout.js'
-import { WHETHER, answer, done, type Message } from './message.js'
-import type { Lease } from '../../memory/lease.js'
-import type { Ticket } from '../../base/removal.js'
+import { MAX_NAME_BYTES } from '../../util/constants.ts'
+import { f64, numbers, oneOf, shortText, struct, whole } from './layout.ts'
+import { WHETHER, answer, done, type Message } from './message.ts'
+import type { Lease } from '../../memory/lease.ts'
+import type { Ticket } from '../../base/removal.ts'
 
 // A batch of values moves in two nested requests; transfer/receiver.ts says why:
 //

@@ -1,10 +1,10 @@
 // The writing end of a stream: frames written in one tick leave in one send, and wait while the other side is slow.
 
-import { afterPromises, inNextRound, rightAfter, systemClock, type Clock } from '../../util/clock.js'
-import { FrameWriter } from '../wire/frame-writer.js'
-import { FastStream, type BytesOrList } from '../../transport/patches/index.js'
+import { afterPromises, inNextRound, rightAfter, systemClock, type Clock } from '../../util/clock.ts'
+import { FrameWriter } from '../wire/frame-writer.ts'
+import { FastStream, type BytesOrList } from '../../transport/patches/index.ts'
 import type { Stream } from '@libp2p/interface'
-import type { ByteBudget } from '../wire/byte-budget.js'
+import type { ByteBudget } from '../wire/byte-budget.ts'
 
 /** What an outbox reports to the end of the stream that it belongs to. */
 export interface OutboxOwner {

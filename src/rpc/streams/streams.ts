@@ -6,9 +6,9 @@ import { TimeoutError, type Stream } from '@libp2p/interface'
 import * as lp from 'it-length-prefixed'
 import { pipe } from 'it-pipe'
 import { concat } from 'uint8arrays/concat'
-import { ConnectionLostError } from '../../base/errors.js'
-import { BackPressure } from './back-pressure.js'
-import type { Clock } from '../../util/clock.js'
+import { ConnectionLostError } from '../../base/errors.ts'
+import { BackPressure } from './back-pressure.ts'
+import type { Clock } from '../../util/clock.ts'
 import type { Uint8ArrayList } from 'uint8arraylist'
 
 interface MessagesInit {

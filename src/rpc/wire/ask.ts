@@ -1,6 +1,6 @@
 // What one member asks another one for.
 
-import type { Lease } from '../../memory/lease.js'
+import type { Lease } from '../../memory/lease.ts'
 
 /**
  * - 'get': the value, as the owner. A member that does not own it in its own view may ask the owner once.

@@ -1,7 +1,7 @@
 // Reads the fields of a frame one after the other, and never past its end.
 
 import { isUtf8 } from 'node:buffer'
-import { ProtocolViolationError } from '../../base/errors.js'
+import { ProtocolViolationError } from '../../base/errors.ts'
 
 /** The last short text that was ASCII. The name of a group or format repeats, and comparing is faster than decoding. */
 let lastName = ''

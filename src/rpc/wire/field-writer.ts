@@ -1,6 +1,6 @@
 // Writes the fields of a frame one after the other, into a buffer that grows.
 
-import { MAX_PACKED_BYTES } from '../../util/constants.js'
+import { MAX_PACKED_BYTES } from '../../util/constants.ts'
 
 const FIRST_BYTES = 128
 /** Up to this length, a loop copies ASCII faster than a call into Node.js does. */

@@ -1,12 +1,12 @@
 // The question for a member's figures, and its answer. The figures travel as MessagePack; readers ignore unknown
 // fields.
 
-import { messagePack } from '../../memory/codec/index.js'
-import { ProtocolViolationError } from '../../base/errors.js'
-import { isFigures, type Figures } from '../../usage/index.js'
-import type { FieldReader } from './field-reader.js'
-import type { FieldWriter } from './field-writer.js'
-import type { KeyOfGroup } from '../messages/read.js'
+import { messagePack } from '../../memory/codec/index.ts'
+import { ProtocolViolationError } from '../../base/errors.ts'
+import { isFigures, type Figures } from '../../usage/index.ts'
+import type { FieldReader } from './field-reader.ts'
+import type { FieldWriter } from './field-writer.ts'
+import type { KeyOfGroup } from '../messages/read.ts'
 
 export interface FiguresQuestion {
   /** Whether the last ten minutes are wanted as well. */

@@ -1,11 +1,11 @@
 // Finds the frames in a stream of bytes that is cut anywhere.
 
-import { bufferOf } from '../../util/bytes.js'
-import { MAX_ALL_INCOMING_BYTES } from '../../util/constants.js'
-import { ProtocolViolationError } from '../../base/errors.js'
-import { ByteBudget } from './byte-budget.js'
-import { FrameType, HEAD_BYTES, LENGTH_BYTES, MAX_UNCUT_BYTES, Status, idOf, type Failure } from './frames.js'
-import { OVER_BUDGET, PartAssembler } from './part-assembler.js'
+import { bufferOf } from '../../util/bytes.ts'
+import { MAX_ALL_INCOMING_BYTES } from '../../util/constants.ts'
+import { ProtocolViolationError } from '../../base/errors.ts'
+import { ByteBudget } from './byte-budget.ts'
+import { FrameType, HEAD_BYTES, LENGTH_BYTES, MAX_UNCUT_BYTES, Status, idOf, type Failure } from './frames.ts'
+import { OVER_BUDGET, PartAssembler } from './part-assembler.ts'
 
 const NOTHING = Buffer.alloc(0)
 

@@ -3,17 +3,17 @@
 import { Uint8ArrayList } from 'uint8arraylist'
 import {
   DEFAULT_FORMAT, MAX_ALL_LONG_BYTES, MAX_BATCH_KEYS, MAX_PACKED_BYTES, MAX_TRACE_BYTES, MAX_VALUE_BYTES
-} from '../../util/constants.js'
+} from '../../util/constants.ts'
 import {
   ASKS, DETAILED, Flag, FrameType, HEAD_BYTES, LENGTH_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, VALUE_HEAD_BYTES,
   FIELD_FLAGS, ttlCode, writeKeys, writeTags, type Failure
-} from './frames.js'
-import { ByteBudget } from './byte-budget.js'
-import { FieldWriter } from './field-writer.js'
-import { LongFrames } from './long-frames.js'
-import { cutText } from './remote-failure.js'
-import type { Carrier } from '../../base/tracing.js'
-import type { Ask, Value } from './ask.js'
+} from './frames.ts'
+import { ByteBudget } from './byte-budget.ts'
+import { FieldWriter } from './field-writer.ts'
+import { LongFrames } from './long-frames.ts'
+import { cutText } from './remote-failure.ts'
+import type { Carrier } from '../../base/tracing.ts'
+import type { Ask, Value } from './ask.ts'
 
 const BUFFER_BYTES = 64 * 1024
 /** Reused for the fields of each frame. */

@@ -1,9 +1,9 @@
 // The queue of frames that are too long to be sent at once.
 
-import { MAX_LONG_BYTES } from '../../util/constants.js'
-import { OverloadedError } from '../../base/errors.js'
-import { PIECE_BYTES } from './frames.js'
-import type { ByteBudget } from './byte-budget.js'
+import { MAX_LONG_BYTES } from '../../util/constants.ts'
+import { OverloadedError } from '../../base/errors.ts'
+import { PIECE_BYTES } from './frames.ts'
+import type { ByteBudget } from './byte-budget.ts'
 
 interface LongFrame {
   readonly id: number

@@ -1,9 +1,9 @@
 // Puts a long frame together from its PART frames.
 
-import { ProtocolViolationError } from '../../base/errors.js'
-import { FieldReader } from './field-reader.js'
-import { FrameType, HEAD_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, idOf } from './frames.js'
-import type { ByteBudget } from './byte-budget.js'
+import { ProtocolViolationError } from '../../base/errors.ts'
+import { FieldReader } from './field-reader.ts'
+import { FrameType, HEAD_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, idOf } from './frames.ts'
+import type { ByteBudget } from './byte-budget.ts'
 
 const NOTHING = Buffer.alloc(0)
 /** Size limit of the first buffer: frames up to this length are never copied to a larger one. */

@@ -1,8 +1,8 @@
 // Member records as they travel: JSON of a limited size.
 
-import { MAX_RECORD_BYTES } from '../../util/constants.js'
-import { parseRecord, type MemberRecord } from '../../membership/member-record.js'
-import { isPeerIdText } from '../../transport/addresses.js'
+import { MAX_RECORD_BYTES } from '../../util/constants.ts'
+import { parseRecord, type MemberRecord } from '../../membership/member-record.ts'
+import { isPeerIdText } from '../../transport/addresses.ts'
 
 /** Leaves out the groups if the record would be too long with them. The member is then taken to have every group. */
 export function encodeRecord (record: MemberRecord): Uint8Array {

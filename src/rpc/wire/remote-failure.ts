@@ -1,14 +1,14 @@
 // Errors across the wire: a status and a short text out, a typed error in. Never a stack.
 
 import { AbortError, type PeerId } from '@libp2p/interface'
-import { MAX_MESSAGE_BYTES, MAX_VALUE_BYTES } from '../../util/constants.js'
+import { MAX_MESSAGE_BYTES, MAX_VALUE_BYTES } from '../../util/constants.ts'
 import {
   CodecError, ConnectionLostError, GroupNotFoundError, InvalidationIncompleteError, LoadError, OverloadedError,
   ValueTooLargeError, messageOf, type HttpFields
-} from '../../base/errors.js'
-import { parsePeerId } from '../../transport/addresses.js'
-import { messagePack } from '../../memory/codec/index.js'
-import { MAX_DETAILS_BYTES, Status, type Failure } from './frames.js'
+} from '../../base/errors.ts'
+import { parsePeerId } from '../../transport/addresses.ts'
+import { messagePack } from '../../memory/codec/index.ts'
+import { MAX_DETAILS_BYTES, Status, type Failure } from './frames.ts'
 
 /** Converts a local error into the failure that the requester is sent. */
 export function toFailure (err: unknown): Failure {

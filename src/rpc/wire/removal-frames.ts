@@ -1,7 +1,7 @@
 // How many removals fit into one frame.
 
-import { namesOf, type Announced, type Removal } from '../../base/removal.js'
-import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../../util/constants.js'
+import { namesOf, type Announced, type Removal } from '../../base/removal.ts'
+import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../../util/constants.ts'
 
 /** Counts the UTF-16 code units of a removal's names. A short one counts for more, which limits their number. */
 export function weightOf (removal: Removal): number {

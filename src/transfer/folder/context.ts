@@ -1,12 +1,12 @@
 // What the parts that save and restore values need from the rest of the member.
 
-import { messageOf } from '../../base/errors.js'
-import type { PeersSeenInit } from './peers-seen.js'
-import type { Moment, ShutdownRecord } from './runs.js'
-import type { FolderKey, Storage } from './sealed-file.js'
-import type { Ticket } from '../../base/removal.js'
-import type { Content } from '../../memory/types.js'
-import type { Clock } from '../../util/clock.js'
+import { messageOf } from '../../base/errors.ts'
+import type { PeersSeenInit } from './peers-seen.ts'
+import type { Moment, ShutdownRecord } from './runs.ts'
+import type { FolderKey, Storage } from './sealed-file.ts'
+import type { Ticket } from '../../base/removal.ts'
+import type { Content } from '../../memory/types.ts'
+import type { Clock } from '../../util/clock.ts'
 
 export interface SavedValue extends Required<Omit<Content, 'took'>> { readonly key: string }
 

@@ -2,8 +2,8 @@
 
 import { appendFile, mkdir, open, readFile, readdir, readlink, rename, rm, utimes } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { thisMachine } from '../../cluster/machine.js'
-import type { Storage } from './sealed-file.js'
+import { thisMachine } from '../../cluster/machine.ts'
+import type { Storage } from './sealed-file.ts'
 
 const READ_BYTES = 256 * 1024
 /** The modification time of a revoked file, in seconds. No tool that resets such times chooses it. */

@@ -2,8 +2,8 @@
 
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { diskStorage } from './disk.js'
-import { isLeft } from './names.js'
+import { diskStorage } from './disk.ts'
+import { isLeft } from './names.ts'
 
 /** Matches the subfolder that each cluster has in the folder. */
 const OF_CLUSTER = /^[0-9a-f]{16}$/

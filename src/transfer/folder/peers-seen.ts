@@ -1,11 +1,11 @@
 // Tracks the other members that a process has met, as far as they decide whether its values may be kept: a member that
 // was lost, or that has another folder, can remove a value without a trace in this folder.
 
-import { MAX_MEMBERS } from '../../util/constants.js'
-import { putLast } from '../../util/limits.js'
-import { nameOfRun, type Run } from './runs.js'
-import type { Clock } from '../../util/clock.js'
-import type { Storage } from './sealed-file.js'
+import { MAX_MEMBERS } from '../../util/constants.ts'
+import { putLast } from '../../util/limits.ts'
+import { nameOfRun, type Run } from './runs.ts'
+import type { Clock } from '../../util/clock.ts'
+import type { Storage } from './sealed-file.ts'
 
 export interface PeersSeenInit {
   storage: Pick<Storage, 'append' | 'remove'>

@@ -1,10 +1,10 @@
 // Reads the values of one group that an ended run has saved.
 
-import { untilNextRound } from '../../util/clock.js'
-import { endedName, fileOf } from './names.js'
-import { elapsedSince, isTimeLost, type EndedRun, type Removed } from './runs.js'
-import { readSealed } from './sealed-file.js'
-import type { SavedValuesInit } from './context.js'
+import { untilNextRound } from '../../util/clock.ts'
+import { endedName, fileOf } from './names.ts'
+import { elapsedSince, isTimeLost, type EndedRun, type Removed } from './runs.ts'
+import { readSealed } from './sealed-file.ts'
+import type { SavedValuesInit } from './context.ts'
 
 interface Restoring {
   readonly run: EndedRun

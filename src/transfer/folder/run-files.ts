@@ -1,10 +1,10 @@
 // Lists the runs in a folder, marks this process's own, and deletes what earlier ones have left.
 
-import { messageOf } from '../../base/errors.js'
-import { orWarn, type SavedValuesInit } from './context.js'
-import { ABOUT, aliveName, endedName, isEnded, partName, runsIn } from './names.js'
-import { nameOfRun, type Run } from './runs.js'
-import type { PeersSeen } from './peers-seen.js'
+import { messageOf } from '../../base/errors.ts'
+import { orWarn, type SavedValuesInit } from './context.ts'
+import { ABOUT, aliveName, endedName, isEnded, partName, runsIn } from './names.ts'
+import { nameOfRun, type Run } from './runs.ts'
+import type { PeersSeen } from './peers-seen.ts'
 
 export class RunFiles {
   readonly #init: SavedValuesInit

@@ -1,15 +1,15 @@
 // Finds the runs whose values may be restored. It collects the evidence from the folder and from the other members,
 // and runs.ts has the rules.
 
-import { pause } from '../../util/clock.js'
-import { FOLDER_PATIENCE } from '../../util/constants.js'
-import { orWarn, type SavedValuesInit } from './context.js'
-import { ABOUT, endedName, isEnded } from './names.js'
-import { elapsedSince, isSameBoot, Judge, nameOfRun, Removed, unmetSince } from './runs.js'
-import { readSealed } from './sealed-file.js'
-import type { PeersSeen } from './peers-seen.js'
-import type { RunFiles } from './run-files.js'
-import type { EndedRun, Moment, Run, ShutdownRecord } from './runs.js'
+import { pause } from '../../util/clock.ts'
+import { FOLDER_PATIENCE } from '../../util/constants.ts'
+import { orWarn, type SavedValuesInit } from './context.ts'
+import { ABOUT, endedName, isEnded } from './names.ts'
+import { elapsedSince, isSameBoot, Judge, nameOfRun, Removed, unmetSince } from './runs.ts'
+import { readSealed } from './sealed-file.ts'
+import type { PeersSeen } from './peers-seen.ts'
+import type { RunFiles } from './run-files.ts'
+import type { EndedRun, Moment, Run, ShutdownRecord } from './runs.ts'
 
 /** The ended processes whose values may be served again, and the removals that exclude some of those values. */
 export interface Restorable {

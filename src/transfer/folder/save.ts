@@ -1,13 +1,13 @@
 // Writes the values and the shutdown record of a process that stops.
 
-import { messageOf } from '../../base/errors.js'
-import { isFull } from './disk.js'
-import { ABOUT, endedName, fileOf, nextNumber, partName } from './names.js'
-import { SealedWriter } from './sealed-file.js'
-import type { SavedValue, SavedValuesInit } from './context.js'
-import type { PeersSeen } from './peers-seen.js'
-import type { RunFiles } from './run-files.js'
-import type { Moment, ShutdownRecord } from './runs.js'
+import { messageOf } from '../../base/errors.ts'
+import { isFull } from './disk.ts'
+import { ABOUT, endedName, fileOf, nextNumber, partName } from './names.ts'
+import { SealedWriter } from './sealed-file.ts'
+import type { SavedValue, SavedValuesInit } from './context.ts'
+import type { PeersSeen } from './peers-seen.ts'
+import type { RunFiles } from './run-files.ts'
+import type { Moment, ShutdownRecord } from './runs.ts'
 
 /** After the disk has filled up, the next attempt writes this share of the bytes. */
 const RETRY_SHARE = 3 / 4

@@ -3,19 +3,19 @@
 // decides whether a removal may have happened since that nobody remembers.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { pause, within } from '../../util/clock.js'
-import { FOLDER_WINDOW, MAX_MEMBERS } from '../../util/constants.js'
-import { messageOf } from '../../base/errors.js'
-import { putLast } from '../../util/limits.js'
-import { orWarn, type SavedValuesInit } from './context.js'
-import { aliveName, isEnded, nextNumber, runsIn } from './names.js'
-import { PeersSeen } from './peers-seen.js'
-import { restoreGroup } from './restore.js'
-import { RunFiles } from './run-files.js'
-import { NOTHING, RunValidator, type Restorable } from './run-validator.js'
-import { saveRun } from './save.js'
-import type { Run } from './runs.js'
-import type { Member } from '../../base/types/group.js'
+import { pause, within } from '../../util/clock.ts'
+import { FOLDER_WINDOW, MAX_MEMBERS } from '../../util/constants.ts'
+import { messageOf } from '../../base/errors.ts'
+import { putLast } from '../../util/limits.ts'
+import { orWarn, type SavedValuesInit } from './context.ts'
+import { aliveName, isEnded, nextNumber, runsIn } from './names.ts'
+import { PeersSeen } from './peers-seen.ts'
+import { restoreGroup } from './restore.ts'
+import { RunFiles } from './run-files.ts'
+import { NOTHING, RunValidator, type Restorable } from './run-validator.ts'
+import { saveRun } from './save.ts'
+import type { Run } from './runs.ts'
+import type { Member } from '../../base/types/group.ts'
 
 export class SavedValues {
   readonly #init: SavedValuesInit

@@ -10,10 +10,10 @@
 
 import { Packr } from 'msgpackr/pack'
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
-import { bufferOf, uint32Bytes } from '../../util/bytes.js'
-import { unpackExactly } from '../../memory/codec/index.js'
-import { MAX_VALUE_BYTES } from '../../util/constants.js'
-import { release } from '../../memory/release.js'
+import { bufferOf, uint32Bytes } from '../../util/bytes.ts'
+import { unpackExactly } from '../../memory/codec/index.ts'
+import { MAX_VALUE_BYTES } from '../../util/constants.ts'
+import { release } from '../../memory/release.ts'
 
 /** The key to a file: material derived from the secret, and the secret's public id. */
 export interface FolderKey {

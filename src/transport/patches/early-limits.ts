@@ -6,13 +6,13 @@
 // connection, a stream, and a node's upgrader. It leaves alone any object whose internals are not as expected.
 
 import { isUint8ArrayList, type Uint8ArrayList } from 'uint8arraylist'
-import { MAX_NEGOTIATION_BYTES } from '../../util/constants.js'
-import { ProtocolViolationError } from '../../base/errors.js'
-import { hasMembers, warnUnpatched } from './internals.js'
-import { consumeAtOnce } from './lists.js'
-import { IDENTIFY, Negotiation } from './negotiation.js'
+import { MAX_NEGOTIATION_BYTES } from '../../util/constants.ts'
+import { ProtocolViolationError } from '../../base/errors.ts'
+import { hasMembers, warnUnpatched } from './internals.ts'
+import { consumeAtOnce } from './lists.ts'
+import { IDENTIFY, Negotiation } from './negotiation.ts'
 import type { MessageStream, Upgrader } from '@libp2p/interface'
-import type { BytesOrList } from './fast-path.js'
+import type { BytesOrList } from './fast-path.ts'
 
 /** What is relied on of `@libp2p/utils` 7, besides the public interface. */
 interface KnownStream {

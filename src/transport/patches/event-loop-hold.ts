@@ -2,9 +2,9 @@
 // libp2p has no `unref()`, so this code unrefs each handle itself: sockets, three timers of gossipsub's, and one of
 // yamux's. If a later version keeps them elsewhere, the process runs on until the node is stopped.
 
-import { systemClock } from '../../util/clock.js'
-import { onProcessEnd } from '../../util/process-end.js'
-import type { GroupcacheComponents } from '../../base/types/groupcache.js'
+import { systemClock } from '../../util/clock.ts'
+import { onProcessEnd } from '../../util/process-end.ts'
+import type { GroupcacheComponents } from '../../base/types/groupcache.ts'
 import type { Connection } from '@libp2p/interface'
 
 /** What Node's servers, sockets and timers have in common. */

@@ -1,9 +1,9 @@
 // Sends and receives on a stream by its connection's fast path where it can, and counts the traffic for metrics.
 
 import { Uint8ArrayList } from 'uint8arraylist'
-import { streamTraffic, type Traffic } from './traffic-meters.js'
+import { streamTraffic, type Traffic } from './traffic-meters.ts'
 import type { Stream } from '@libp2p/interface'
-import type { BytesOrList, FastPath, StreamLayer } from './fast-path.js'
+import type { BytesOrList, FastPath, StreamLayer } from './fast-path.ts'
 
 /** The fast path of each stream's connection, if it has one. Set as the stream is created. */
 export const fastPaths = new WeakMap<Stream, FastPath>()

@@ -1,7 +1,7 @@
 // Lets a node listen at the first free port of a range. libp2p takes only single ports, and fails if one is in use.
 
-import { ListenError } from '../../base/errors.js'
-import { listenErrorOf } from '../error-texts.js'
+import { ListenError } from '../../base/errors.ts'
+import { listenErrorOf } from '../error-texts.ts'
 import type { TransportManager } from '@libp2p/interface-internal'
 import type { Multiaddr } from '@multiformats/multiaddr'
 

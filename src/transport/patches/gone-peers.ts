@@ -3,7 +3,7 @@
 // would fill its peer store for as long as the node runs, with 8 KiB each: the few bytes of a record keep alive the
 // slab of memory that they were cut from.
 
-import { every, type Clock } from '../../util/clock.js'
+import { every, type Clock } from '../../util/clock.ts'
 import type { ComponentLogger, PeerId, PeerStore } from '@libp2p/interface'
 
 /** Milliseconds between two sweeps of the peer store. */

@@ -1,8 +1,8 @@
 // Works around gossipsub, which forgets a peer when one of several connections to it ends.
 
-import { Timers } from '../../util/timers.js'
-import type { Clock } from '../../util/clock.js'
-import type { GroupcacheComponents } from '../../base/types/groupcache.js'
+import { Timers } from '../../util/timers.ts'
+import type { Clock } from '../../util/clock.ts'
+import type { GroupcacheComponents } from '../../base/types/groupcache.ts'
 import type { Connection, Logger, PeerId } from '@libp2p/interface'
 
 /**

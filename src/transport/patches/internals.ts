@@ -1,7 +1,7 @@
 // This folder patches private parts of dependencies. If such a part has changed, its patch is skipped, and the
 // dependency works as it would without this folder. The operator gets one warning for each skipped patch.
 
-import { warnOnce } from '../../util/warnings.js'
+import { warnOnce } from '../../util/warnings.ts'
 
 /**
  * Warns that a patch is skipped. Call it when an object comes from the expected dependency, but its internals have

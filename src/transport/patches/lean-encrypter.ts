@@ -9,9 +9,9 @@ import {
   serviceCapabilities, StreamStateError, type ConnectionEncrypter, type MessageStream, type SecureConnectionOptions,
   type SecuredConnection
 } from '@libp2p/interface'
-import { afterPromises } from '../../util/clock.js'
-import { hasMembers, warnUnpatched } from './internals.js'
-import { NoiseMessages } from './noise-messages.js'
+import { afterPromises } from '../../util/clock.ts'
+import { hasMembers, warnUnpatched } from './internals.ts'
+import { NoiseMessages } from './noise-messages.ts'
 import type { Socket } from 'node:net'
 import type { Uint8ArrayList } from 'uint8arraylist'
 

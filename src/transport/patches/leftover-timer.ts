@@ -1,7 +1,7 @@
 // Clears a timer that outlives a stop: the address manager's delayed update of addresses. It fires uselessly within a
 // second, and until then the process cannot end by itself. libp2p has no option for that.
 
-import { hasMembers, warnUnpatched } from './internals.js'
+import { hasMembers, warnUnpatched } from './internals.ts'
 
 /** What is relied on of libp2p 3, besides the public interface. */
 interface Addresses { _updatePeerStoreAddresses: { stop: () => void } }

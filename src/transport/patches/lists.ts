@@ -6,7 +6,7 @@
 // the same result, unless the lists' internals are not as expected.
 
 import { Uint8ArrayList } from 'uint8arraylist'
-import { hasMembers, warnUnpatched } from './internals.js'
+import { hasMembers, warnUnpatched } from './internals.ts'
 
 /** What is relied on of `uint8arraylist` 3, besides the public interface. */
 interface KnownList {

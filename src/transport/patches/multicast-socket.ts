@@ -2,8 +2,8 @@
 // route, be shared by the workers of node:cluster, keep the process running, and trust the lengths in a packet.
 
 import dgram, { type Socket } from 'node:dgram'
-import { every, systemClock } from '../../util/clock.js'
-import { readPacket } from './multicast-packets.js'
+import { every, systemClock } from '../../util/clock.ts'
+import { readPacket } from './multicast-packets.ts'
 import type { PeerDiscovery } from '@libp2p/interface'
 import type { MulticastDNS } from 'multicast-dns'
 

@@ -2,9 +2,9 @@
 // end that speaks first proposes protocols until the other end repeats the last proposal. All later bytes belong to the
 // chosen protocol.
 
-import { MAX_NEGOTIATION_LENGTH, MAX_NEGOTIATION_MESSAGES } from '../../util/constants.js'
-import { ProtocolViolationError } from '../../base/errors.js'
-import type { BytesOrList } from './fast-path.js'
+import { MAX_NEGOTIATION_LENGTH, MAX_NEGOTIATION_MESSAGES } from '../../util/constants.ts'
+import { ProtocolViolationError } from '../../base/errors.ts'
+import type { BytesOrList } from './fast-path.ts'
 
 /**
  * Prefix of the identify protocols. libp2p reads their messages in the same slow way, so the limits cover those, too.

@@ -1,7 +1,7 @@
 // libp2p's peer store hands a lock from a reader to the next writer by a 1 ms timer. While an application's tests fake
 // the timers, that writer would wait forever, and with it the connection or stream that it belongs to.
 
-import { warnUnpatched } from './internals.js'
+import { warnUnpatched } from './internals.ts'
 import type { PeerStore } from '@libp2p/interface'
 
 /** What is relied on of `@libp2p/peer-store` 12. Each method resolves with the function that releases the lock. */

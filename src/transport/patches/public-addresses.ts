@@ -2,7 +2,7 @@
 // confirm addresses for each other, so on hosts with public addresses they would announce only loopback. libp2p has no
 // option for that; this file uses only public interfaces.
 
-import type { GroupcacheComponents } from '../../base/types/groupcache.js'
+import type { GroupcacheComponents } from '../../base/types/groupcache.ts'
 
 /** Makes libp2p announce public listen addresses, too. */
 export function announcePublicAddresses (addressManager: GroupcacheComponents['addressManager']): void {

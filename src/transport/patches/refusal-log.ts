@@ -1,7 +1,7 @@
 // Decides when a refused connection is logged: once in a while for each address, so that nobody can fill the disk.
 
-import { MAX_LOGGED_REFUSALS, REFUSAL_LOG_INTERVAL } from '../../util/constants.js'
-import type { Clock } from '../../util/clock.js'
+import { MAX_LOGGED_REFUSALS, REFUSAL_LOG_INTERVAL } from '../../util/constants.ts'
+import type { Clock } from '../../util/clock.ts'
 
 export class RefusalLog {
   readonly #clock: Clock

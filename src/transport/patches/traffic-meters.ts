@@ -2,7 +2,7 @@
 // a get between members costs twice as much. So this file counts the traffic of our connections and request streams,
 // and reports it once a second to proxies that the metrics watch instead.
 
-import { every, systemClock } from '../../util/clock.js'
+import { every, systemClock } from '../../util/clock.ts'
 import type { Metrics, MultiaddrConnection, Stream } from '@libp2p/interface'
 import type { Socket } from 'node:net'
 

@@ -1,11 +1,11 @@
 // Members of weight 0 without an open port, such as serverless functions, next to stores.
 
 import { expect } from 'chai'
-import { GroupHandle } from '../../../src/api/group-handle.js'
-import { rejection } from '../../support/thrown.js'
-import { startCluster, useVirtualTime } from '../../support/virtual-cluster.js'
-import { duration, eventually, sleep } from '../../support/virtual-time.js'
-import type { MemberOptions, VirtualCluster } from '../../support/virtual-cluster.js'
+import { GroupHandle } from '../../../src/api/group-handle.ts'
+import { rejection } from '../../support/thrown.ts'
+import { startCluster, useVirtualTime } from '../../support/virtual-cluster.ts'
+import { duration, eventually, sleep } from '../../support/virtual-time.ts'
+import type { MemberOptions, VirtualCluster } from '../../support/virtual-cluster.ts'
 
 const byName = (name: string): MemberOptions => name.startsWith('store') ? { store: true } : { weight: 0, listen: [] }
 const unlessStore = <T>(options: T) => (name: string): T | undefined => name.startsWith('store') ? undefined : options

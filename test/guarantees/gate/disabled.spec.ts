@@ -1,11 +1,11 @@
 // A member with `enabled: false` caches nothing, and its writes still reach the others.
 
 import { expect } from 'chai'
-import { optionsFromEnv } from '../../../src/index.js'
-import { rejection } from '../../support/thrown.js'
-import { startCluster, useVirtualTime, type MemberOptions } from '../../support/virtual-cluster.js'
-import { duration, eventually, sleep } from '../../support/virtual-time.js'
-import { TAG, WAYS } from '../../support/ways.js'
+import { optionsFromEnv } from '../../../src/index.ts'
+import { rejection } from '../../support/thrown.ts'
+import { startCluster, useVirtualTime, type MemberOptions } from '../../support/virtual-cluster.ts'
+import { duration, eventually, sleep } from '../../support/virtual-time.ts'
+import { TAG, WAYS } from '../../support/ways.ts'
 
 /** The members whose names begin with "off" have caching turned off. */
 const byName = (options: MemberOptions = {}) => (name: string): MemberOptions =>

@@ -1,12 +1,12 @@
 // A set that replaces nothing waits only for its key's owner and replica, and no read is outdated for that.
 
 import { expect } from 'chai'
-import { FILL_DELAY, MAX_COPY_TTL, TAKE_OVER_WINDOW } from '../../../src/util/time-windows.js'
+import { FILL_DELAY, MAX_COPY_TTL, TAKE_OVER_WINDOW } from '../../../src/util/time-windows.ts'
 import {
   startCluster, useVirtualTime, type MemberOptions, type TestGroupOptions
-} from '../../support/virtual-cluster.js'
-import { abortedAfter, duration, eventually, isPending, sleep } from '../../support/virtual-time.js'
-import type { Group } from '../../../src/index.js'
+} from '../../support/virtual-cluster.ts'
+import { abortedAfter, duration, eventually, isPending, sleep } from '../../support/virtual-time.ts'
+import type { Group } from '../../../src/index.ts'
 
 type Name = 'a' | 'b' | 'c' | 'd'
 

@@ -2,13 +2,13 @@
 // frozen most of the time.
 
 import { expect } from 'chai'
-import { Peer } from '../../../src/rpc/peer.js'
-import { all, patch } from '../../support/patch.js'
-import { rejection } from '../../support/thrown.js'
-import { startCluster, useVirtualTime } from '../../support/virtual-cluster.js'
-import { duration, eventually, sleep } from '../../support/virtual-time.js'
-import type { Group, GroupOptions, LoadContext } from '../../../src/index.js'
-import type { MemberOptions, VirtualCluster } from '../../support/virtual-cluster.js'
+import { Peer } from '../../../src/rpc/peer.ts'
+import { all, patch } from '../../support/patch.ts'
+import { rejection } from '../../support/thrown.ts'
+import { startCluster, useVirtualTime } from '../../support/virtual-cluster.ts'
+import { duration, eventually, sleep } from '../../support/virtual-time.ts'
+import type { Group, GroupOptions, LoadContext } from '../../../src/index.ts'
+import type { MemberOptions, VirtualCluster } from '../../support/virtual-cluster.ts'
 
 type Name = 'store' | 'store2' | 'web' | 'fn'
 type Load = (key: string, context: LoadContext<number>) => number | Promise<number>

@@ -2,18 +2,18 @@
 
 import { expect } from 'chai'
 import { mock } from 'node:test'
-import { createApp, type HttpApp } from '../../../src/integrations/http-server/app.js'
-import { serverSettings } from '../../../src/integrations/http-server/options.js'
+import { createApp, type HttpApp } from '../../../src/integrations/http-server/app.ts'
+import { serverSettings } from '../../../src/integrations/http-server/options.ts'
 import {
   describe as textOf, mainMarks, readEvents, samplesOf
 } from '../../../src/integrations/http-server/page/events.js'
 import { hitRate } from '../../../src/integrations/http-server/page/format.js'
-import { Monitor } from '../../../src/observability/monitor.js'
-import { startCluster, useVirtualTime } from '../../support/virtual-cluster.js'
-import { duration, eventually, sleep } from '../../support/virtual-time.js'
-import type { Group, Groupcache } from '../../../src/index.js'
-import type { Curve, HistoryColumns } from '../../../src/integrations/http-server/dashboard/history.js'
-import type { ClusterSnapshot, DaySummary } from '../../../src/integrations/http-server/dashboard/snapshot.js'
+import { Monitor } from '../../../src/observability/monitor.ts'
+import { startCluster, useVirtualTime } from '../../support/virtual-cluster.ts'
+import { duration, eventually, sleep } from '../../support/virtual-time.ts'
+import type { Group, Groupcache } from '../../../src/index.ts'
+import type { Curve, HistoryColumns } from '../../../src/integrations/http-server/dashboard/history.ts'
+import type { ClusterSnapshot, DaySummary } from '../../../src/integrations/http-server/dashboard/snapshot.ts'
 
 describe('the live page', () => {
   let app: HttpApp

@@ -3,10 +3,10 @@
 import { prometheusMetrics } from '@libp2p/prometheus-metrics'
 import { expect } from 'chai'
 import { Registry } from 'prom-client'
-import { rejection } from '../../support/thrown.js'
-import { startCluster, useVirtualTime, type MemberOptions, type VirtualCluster } from '../../support/virtual-cluster.js'
-import { duration, eventually, sleep } from '../../support/virtual-time.js'
-import type { Group } from '../../../src/index.js'
+import { rejection } from '../../support/thrown.ts'
+import { startCluster, useVirtualTime, type MemberOptions, type VirtualCluster } from '../../support/virtual-cluster.ts'
+import { duration, eventually, sleep } from '../../support/virtual-time.ts'
+import type { Group } from '../../../src/index.ts'
 
 type Name = 'a' | 'b' | 'c' | 'd'
 

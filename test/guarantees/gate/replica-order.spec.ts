@@ -1,12 +1,12 @@
 // The replica of a set is ordered against removals by what its owner knew when it stored the value.
 
 import { expect } from 'chai'
-import { RemovalLog } from '../../../src/invalidation/removal-log.js'
-import { MAX_RECENT_REMOVALS } from '../../../src/util/constants.js'
-import { patch } from '../../support/patch.js'
-import { startCluster, useVirtualTime, type MemberOptions } from '../../support/virtual-cluster.js'
-import { sleep } from '../../support/virtual-time.js'
-import type { Group } from '../../../src/index.js'
+import { RemovalLog } from '../../../src/invalidation/removal-log.ts'
+import { MAX_RECENT_REMOVALS } from '../../../src/util/constants.ts'
+import { patch } from '../../support/patch.ts'
+import { startCluster, useVirtualTime, type MemberOptions } from '../../support/virtual-cluster.ts'
+import { sleep } from '../../support/virtual-time.ts'
+import type { Group } from '../../../src/index.ts'
 
 async function threeMembers (options: MemberOptions = {}) {
   const cluster = await startCluster(['owner', 'holder', 'third'], options)

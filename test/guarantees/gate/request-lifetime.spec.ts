@@ -3,11 +3,11 @@
 import { expect } from 'chai'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { randomUUID } from 'node:crypto'
-import { rejection } from '../../support/thrown.js'
-import { sharedCluster, useVirtualTime, type VirtualCluster } from '../../support/virtual-cluster.js'
-import { duration, sleep } from '../../support/virtual-time.js'
-import { warningsOf } from '../../support/warnings.js'
-import type { Group, GroupOptions } from '../../../src/index.js'
+import { rejection } from '../../support/thrown.ts'
+import { sharedCluster, useVirtualTime, type VirtualCluster } from '../../support/virtual-cluster.ts'
+import { duration, sleep } from '../../support/virtual-time.ts'
+import { warningsOf } from '../../support/warnings.ts'
+import type { Group, GroupOptions } from '../../../src/index.ts'
 
 const QUERY_TIME = 100
 const STALE = { ttl: '1m', staleWhileRevalidate: '1h' }

@@ -1,14 +1,14 @@
 // The driver for unstorage, and what it adds in Nitro. test/package/frameworks/nitro.spec.ts has the real frameworks.
 
 import { expect } from 'chai'
-import nitroModule from '../../../src/integrations/nitro/index.js'
-import groupcacheDriver from '../../../src/integrations/unstorage/index.js'
-import { watchRequests } from '../../../src/integrations/unstorage/requests.js'
-import { rejection } from '../../support/thrown.js'
-import { startCluster, useVirtualTime, type VirtualCluster } from '../../support/virtual-cluster.js'
-import { sleep } from '../../support/virtual-time.js'
-import type { InternalCache } from '../../../src/integrations/internals.js'
-import type { UnstorageDriver, UnstorageOptions } from '../../../src/integrations/unstorage/index.js'
+import nitroModule from '../../../src/integrations/nitro/index.ts'
+import groupcacheDriver from '../../../src/integrations/unstorage/index.ts'
+import { watchRequests } from '../../../src/integrations/unstorage/requests.ts'
+import { rejection } from '../../support/thrown.ts'
+import { startCluster, useVirtualTime, type VirtualCluster } from '../../support/virtual-cluster.ts'
+import { sleep } from '../../support/virtual-time.ts'
+import type { InternalCache } from '../../../src/integrations/internals.ts'
+import type { UnstorageDriver, UnstorageOptions } from '../../../src/integrations/unstorage/index.ts'
 
 const NAMES = ['a', 'b', 'c'] as const
 type Name = typeof NAMES[number]

@@ -1,7 +1,7 @@
 // Lists with thousands of keys.
 
 import { expect } from 'chai'
-import { sharedCluster, startCluster, useVirtualTime } from '../../support/virtual-cluster.js'
+import { sharedCluster, startCluster, useVirtualTime } from '../../support/virtual-cluster.ts'
 
 describe('getMany and getManySettled', () => {
   useVirtualTime()

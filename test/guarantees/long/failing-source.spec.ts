@@ -3,10 +3,10 @@
 import { expect } from 'chai'
 import {
   Database, STALE_IF_ERROR, STALE_WHILE_REVALIDATE, keysOf, randomOf, traffic
-} from '../../support/failing-source.js'
-import { startCluster, useVirtualTime } from '../../support/virtual-cluster.js'
-import { duration, sleep } from '../../support/virtual-time.js'
-import type { GroupOptions } from '../../../src/index.js'
+} from '../../support/failing-source.ts'
+import { startCluster, useVirtualTime } from '../../support/virtual-cluster.ts'
+import { duration, sleep } from '../../support/virtual-time.ts'
+import type { GroupOptions } from '../../../src/index.ts'
 
 describe('a source that is down', () => {
   useVirtualTime()

@@ -1,7 +1,7 @@
 // `group.keys()` with thousands of keys.
 
 import { expect } from 'chai'
-import { sharedCluster, useVirtualTime } from '../../support/virtual-cluster.js'
+import { sharedCluster, useVirtualTime } from '../../support/virtual-cluster.ts'
 
 describe('a listing of keys', () => {
   useVirtualTime()

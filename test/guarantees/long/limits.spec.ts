@@ -1,14 +1,14 @@
 // The limits that take thousands of calls to reach.
 
 import { expect } from 'chai'
-import { MAX_QUEUED_LOADS, MAX_SERVED_REQUESTS, MAX_WAITING_GETS } from '../../../src/util/constants.js'
-import { OverloadedError } from '../../../src/index.js'
-import { CountingOrigin } from '../../support/counting-origin.js'
-import { rejection } from '../../support/thrown.js'
-import { sharedCluster, useVirtualTime } from '../../support/virtual-cluster.js'
-import { sleep } from '../../support/virtual-time.js'
-import type { Group } from '../../../src/index.js'
-import type { TestGroupOptions } from '../../support/virtual-cluster.js'
+import { MAX_QUEUED_LOADS, MAX_SERVED_REQUESTS, MAX_WAITING_GETS } from '../../../src/util/constants.ts'
+import { OverloadedError } from '../../../src/index.ts'
+import { CountingOrigin } from '../../support/counting-origin.ts'
+import { rejection } from '../../support/thrown.ts'
+import { sharedCluster, useVirtualTime } from '../../support/virtual-cluster.ts'
+import { sleep } from '../../support/virtual-time.ts'
+import type { Group } from '../../../src/index.ts'
+import type { TestGroupOptions } from '../../support/virtual-cluster.ts'
 
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => `${i}`)
 

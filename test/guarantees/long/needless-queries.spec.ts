@@ -1,11 +1,11 @@
 // No query runs without a reason: longer runs, in all combinations and with stores.
 
 import { expect } from 'chai'
-import { ROW_WAYS, Visit, type RowWay } from '../../support/bystander.js'
-import { SEED } from '../../support/seeds.js'
-import { sharedCluster, startCluster, useVirtualTime } from '../../support/virtual-cluster.js'
-import { sleep } from '../../support/virtual-time.js'
-import { warningsOf } from '../../support/warnings.js'
+import { ROW_WAYS, Visit, type RowWay } from '../../support/bystander.ts'
+import { SEED } from '../../support/seeds.ts'
+import { sharedCluster, startCluster, useVirtualTime } from '../../support/virtual-cluster.ts'
+import { sleep } from '../../support/virtual-time.ts'
+import { warningsOf } from '../../support/warnings.ts'
 
 describe('no query runs without a reason, whatever other requests do, in a long run:', () => {
   useVirtualTime()

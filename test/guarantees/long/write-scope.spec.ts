@@ -2,11 +2,11 @@
 
 import { expect } from 'chai'
 import { channel } from 'node:diagnostics_channel'
-import { Table } from '../../support/memoized.js'
-import { createQueue } from '../../support/shared-work.js'
-import { sharedCluster, useVirtualTime, type VirtualCluster } from '../../support/virtual-cluster.js'
-import { sleep } from '../../support/virtual-time.js'
-import type { Groupcache } from '../../../src/index.js'
+import { Table } from '../../support/memoized.ts'
+import { createQueue } from '../../support/shared-work.ts'
+import { sharedCluster, useVirtualTime, type VirtualCluster } from '../../support/virtual-cluster.ts'
+import { sleep } from '../../support/virtual-time.ts'
+import type { Groupcache } from '../../../src/index.ts'
 
 describe('a write scope', () => {
   useVirtualTime()

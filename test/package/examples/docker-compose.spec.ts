@@ -2,9 +2,9 @@
 
 import { expect } from 'chai'
 import { parse } from 'yaml'
-import { ROOT, readDocument } from '../../support/documents.js'
-import { execute, usePackages } from '../../support/installed.js'
-import { needPrograms } from '../../support/leave-out.js'
+import { ROOT, readDocument } from '../../support/documents.ts'
+import { execute, usePackages } from '../../support/installed.ts'
+import { needPrograms } from '../../support/leave-out.ts'
 
 interface Service { environment: Record<string, string> }
 interface Compose { services: { app: Service, 'store-a'?: Service }, secrets: { cache: { file?: string } } }

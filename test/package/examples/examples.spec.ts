@@ -3,9 +3,9 @@
 
 import { expect } from 'chai'
 import { existsSync, readdirSync } from 'node:fs'
-import { codeBlocks, readDocument, ROOT } from '../../support/documents.js'
-import { runInShell } from '../../support/shell.js'
-import { leaveOut } from '../../support/leave-out.js'
+import { codeBlocks, readDocument, ROOT } from '../../support/documents.ts'
+import { runInShell } from '../../support/shell.ts'
+import { leaveOut } from '../../support/leave-out.ts'
 
 /** Of one example, on a machine that has much else to do. */
 const TIMEOUT = 400_000

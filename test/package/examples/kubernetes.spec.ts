@@ -3,9 +3,9 @@
 import { expect } from 'chai'
 import { readdirSync } from 'node:fs'
 import { parseAllDocuments } from 'yaml'
-import { ROOT, readDocument } from '../../support/documents.js'
-import { usePackages } from '../../support/installed.js'
-import { typeErrors } from '../../support/type-errors.js'
+import { ROOT, readDocument } from '../../support/documents.ts'
+import { usePackages } from '../../support/installed.ts'
+import { typeErrors } from '../../support/type-errors.ts'
 
 interface Manifest { apiVersion: string, kind: string, metadata: { name: string, namespace?: string }, spec: object }
 

@@ -7,8 +7,8 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { ROOT } from '../../support/documents.js'
-import { needPrograms } from '../../support/leave-out.js'
+import { ROOT } from '../../support/documents.ts'
+import { needPrograms } from '../../support/leave-out.ts'
 
 const FOLDER = `${ROOT}examples/node-cluster/`
 const unit = readFileSync(`${FOLDER}shop.service`, 'utf8')

@@ -5,7 +5,7 @@ import { expect } from 'chai'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { Agent, interceptors, request } from 'undici'
-import { GroupcacheStore } from '../../../examples/undici/store.js'
+import { GroupcacheStore } from '../../../examples/undici/store.ts'
 import { createTestCluster } from 'groupcache/testing'
 import type { AddressInfo } from 'node:net'
 

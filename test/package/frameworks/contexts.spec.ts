@@ -3,10 +3,10 @@
 
 import { expect } from 'chai'
 import { cp } from 'node:fs/promises'
-import { startPrivatePostgres, type PrivatePostgres } from '../../../scripts/private-postgres.js'
-import { codeBlocks, readDocument } from '../../support/documents.js'
-import { execute, usePackages } from '../../support/installed.js'
-import { leaveOut } from '../../support/leave-out.js'
+import { startPrivatePostgres, type PrivatePostgres } from '../../../scripts/private-postgres.ts'
+import { codeBlocks, readDocument } from '../../support/documents.ts'
+import { execute, usePackages } from '../../support/installed.ts'
+import { leaveOut } from '../../support/leave-out.ts'
 
 const [OLD, NEW] = [100, 200]
 const [INFERRED, FOREIGN] = ['GROUPCACHE_CALLER_CONTEXT', 'GROUPCACHE_FOREIGN_CONTEXT']

@@ -3,11 +3,11 @@
 import { expect } from 'chai'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import pg from 'pg'
-import { startPrivatePostgres, type PrivatePostgres } from '../../../scripts/private-postgres.js'
-import { createTestCluster } from '../../../src/integrations/testing/index.js'
-import { codeBlocks, readDocument, ROOT } from '../../support/documents.js'
-import { leaveOut } from '../../support/leave-out.js'
-import type { Groupcache } from '../../../src/index.js'
+import { startPrivatePostgres, type PrivatePostgres } from '../../../scripts/private-postgres.ts'
+import { createTestCluster } from '../../../src/integrations/testing/index.ts'
+import { codeBlocks, readDocument, ROOT } from '../../support/documents.ts'
+import { leaveOut } from '../../support/leave-out.ts'
+import type { Groupcache } from '../../../src/index.ts'
 
 interface Row { id: number, cents: number }
 interface Products {

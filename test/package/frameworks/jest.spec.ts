@@ -1,8 +1,8 @@
 // The installed package under Jest and ts-jest, configured as in a new NestJS project. Needs the npm registry.
 
 import { expect } from 'chai'
-import { Folder, execute, hasRegistry } from '../../support/installed.js'
-import { leaveOut } from '../../support/leave-out.js'
+import { Folder, execute, hasRegistry } from '../../support/installed.ts'
+import { leaveOut } from '../../support/leave-out.ts'
 
 const jest = { moduleFileExtensions: ['js', 'json', 'ts'], transform: { '^.+\\.(t|j)s$': 'ts-jest' } }
 const compilerOptions = { module: 'commonjs', target: 'es2023', esModuleInterop: true, skipLibCheck: true }

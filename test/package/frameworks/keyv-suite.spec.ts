@@ -2,8 +2,8 @@
 // another member than the one before.
 
 import { expect } from 'chai'
-import { Folder, execute, hasRegistry } from '../../support/installed.js'
-import { leaveOut } from '../../support/leave-out.js'
+import { Folder, execute, hasRegistry } from '../../support/installed.ts'
+import { leaveOut } from '../../support/leave-out.ts'
 
 const SUITE = `
 import keyvTestSuite, { keyvIteratorTests } from '@keyv/test-suite'

@@ -1,12 +1,12 @@
 // Two instances of a Next.js site as `next build` and `next start` make them, in a real browser.
 
 import { expect } from 'chai'
-import { CHROMIUM, openBrowser } from '../../support/browser.js'
-import { hasRegistry } from '../../support/installed.js'
-import { leaveOut } from '../../support/leave-out.js'
-import { NextSite, TIMES } from '../../support/next-site.js'
-import { until } from '../../support/until.js'
-import type { Instance } from '../../support/next-site.js'
+import { CHROMIUM, openBrowser } from '../../support/browser.ts'
+import { hasRegistry } from '../../support/installed.ts'
+import { leaveOut } from '../../support/leave-out.ts'
+import { NextSite, TIMES } from '../../support/next-site.ts'
+import { until } from '../../support/until.ts'
+import type { Instance } from '../../support/next-site.ts'
 import type { Browser, Page } from 'playwright-core'
 
 /** Of the versions that are maintained, and whether its pages have "use cache". */

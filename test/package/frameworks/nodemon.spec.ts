@@ -4,11 +4,11 @@
 import { expect } from 'chai'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { ROOT } from '../../support/documents.js'
-import { freePort } from '../../../examples/free-ports.js'
-import { hasRegistry } from '../../support/installed.js'
-import { leaveOut } from '../../support/leave-out.js'
-import { until } from '../../support/until.js'
+import { ROOT } from '../../support/documents.ts'
+import { freePort } from '../../../examples/free-ports.ts'
+import { hasRegistry } from '../../support/installed.ts'
+import { leaveOut } from '../../support/leave-out.ts'
+import { until } from '../../support/until.ts'
 
 const WORKERS = 3
 /** A worker that has stopped gracefully ends by sending the signal to itself. */

@@ -5,8 +5,8 @@ import { fork, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { codeBlocks, readDocument } from '../../support/documents.js'
-import { usePackages } from '../../support/installed.js'
+import { codeBlocks, readDocument } from '../../support/documents.ts'
+import { usePackages } from '../../support/installed.ts'
 
 const SERVER = `// server.js
 import express from 'express'

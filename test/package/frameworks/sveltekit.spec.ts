@@ -3,11 +3,11 @@
 import { expect } from 'chai'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { freePort } from '../../../examples/free-ports.js'
-import { codeBlocks, readDocument } from '../../support/documents.js'
-import { Folder, execute, hasRegistry } from '../../support/installed.js'
-import { leaveOut } from '../../support/leave-out.js'
-import { until } from '../../support/until.js'
+import { freePort } from '../../../examples/free-ports.ts'
+import { codeBlocks, readDocument } from '../../support/documents.ts'
+import { Folder, execute, hasRegistry } from '../../support/installed.ts'
+import { leaveOut } from '../../support/leave-out.ts'
+import { until } from '../../support/until.ts'
 
 const RECIPE = Object.fromEntries(codeBlocks(readDocument('docs/with-your-framework.md'))
   .filter(({ heading }) => heading === 'SvelteKit')

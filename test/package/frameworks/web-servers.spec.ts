@@ -6,9 +6,9 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { codeBlocks, readDocument, ROOT } from '../../support/documents.js'
-import { freePort } from '../../../examples/free-ports.js'
-import { until } from '../../support/until.js'
+import { codeBlocks, readDocument, ROOT } from '../../support/documents.ts'
+import { freePort } from '../../../examples/free-ports.ts'
+import { until } from '../../support/until.ts'
 
 const PROGRAMS = ['getting-started.md', 'with-your-framework.md']
   .flatMap(page => codeBlocks(readDocument(`docs/${page}`)))

@@ -5,10 +5,10 @@
 
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
-import { systemClock } from '../../../src/util/clock.js'
-import { until } from '../../support/until.js'
-import { endWorkers, startWorkers } from '../../support/worker-process.js'
-import type { WorkerOptions, WorkerProcess } from '../../support/worker-process.js'
+import { systemClock } from '../../../src/util/clock.ts'
+import { until } from '../../support/until.ts'
+import { endWorkers, startWorkers } from '../../support/worker-process.ts'
+import type { WorkerOptions, WorkerProcess } from '../../support/worker-process.ts'
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key-${i}`)
 /** Milliseconds after which a member is forgotten that is only silent. */

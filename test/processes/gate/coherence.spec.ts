@@ -6,12 +6,12 @@
 
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
-import { now, slowest, staleReads, tell } from '../../support/history.js'
-import { Origin } from '../../support/origin.js'
-import { SEED, seeded } from '../../support/seeds.js'
-import { Updates } from '../../support/updates.js'
-import { WorkerProcess, endWorkers } from '../../support/worker-process.js'
-import type { Read, Update } from '../../support/history.js'
+import { now, slowest, staleReads, tell } from '../../support/history.ts'
+import { Origin } from '../../support/origin.ts'
+import { SEED, seeded } from '../../support/seeds.ts'
+import { Updates } from '../../support/updates.ts'
+import { WorkerProcess, endWorkers } from '../../support/worker-process.ts'
+import type { Read, Update } from '../../support/history.ts'
 
 const SECONDS = Number(process.env['SECONDS'] ?? 30)
 /** Of each process, and half of them from memory alone. */

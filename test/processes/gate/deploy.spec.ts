@@ -4,9 +4,9 @@
 
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
-import { until } from '../../support/until.js'
-import { WorkerProcess, endWorkers, startWorkers } from '../../support/worker-process.js'
-import type { WorkerOptions } from '../../support/worker-process.js'
+import { until } from '../../support/until.ts'
+import { WorkerProcess, endWorkers, startWorkers } from '../../support/worker-process.ts'
+import type { WorkerOptions } from '../../support/worker-process.ts'
 
 const KEYS = Array.from({ length: 400 }, (_, i) => `key-${i}`)
 /** Of the keys, so many at most are loaded again by a change. */

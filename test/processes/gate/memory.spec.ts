@@ -6,7 +6,7 @@
 import { expect } from 'chai'
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { program } from '../../support/program.js'
+import { program } from '../../support/program.ts'
 
 const MIB = 1024 * 1024
 const LIMIT = 64

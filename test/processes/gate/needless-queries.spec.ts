@@ -4,8 +4,8 @@
 
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
-import { KEYS, Origin, tagOf } from '../../support/origin.js'
-import { endWorkers, startWorkers, type WorkerProcess } from '../../support/worker-process.js'
+import { KEYS, Origin, tagOf } from '../../support/origin.ts'
+import { endWorkers, startWorkers, type WorkerProcess } from '../../support/worker-process.ts'
 
 describe('three processes in front of a database', function () {
   this.timeout(120_000)

@@ -5,9 +5,9 @@
 import { expect } from 'chai'
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { Lan, obstacle } from '../../support/namespaces.js'
-import { addressOf, startNode, stopNodes } from '../../support/nodes.js'
-import { leaveOut } from '../../support/leave-out.js'
+import { Lan, obstacle } from '../../support/namespaces.ts'
+import { addressOf, startNode, stopNodes } from '../../support/nodes.ts'
+import { leaveOut } from '../../support/leave-out.ts'
 
 const INDEX = new URL('../../../dist/index.js', import.meta.url).href
 

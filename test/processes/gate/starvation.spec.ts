@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { WorkerProcess, endWorkers } from '../../support/worker-process.js'
+import { WorkerProcess, endWorkers } from '../../support/worker-process.ts'
 
 const SIZE = 8
 const KEYS = Array.from({ length: 200 }, (_, i) => `key-${i}`)

@@ -4,9 +4,9 @@
 
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
-import { rejection } from '../../support/thrown.js'
-import { until } from '../../support/until.js'
-import { endWorkers, startWorkers, type WorkerProcess } from '../../support/worker-process.js'
+import { rejection } from '../../support/thrown.ts'
+import { until } from '../../support/until.ts'
+import { endWorkers, startWorkers, type WorkerProcess } from '../../support/worker-process.ts'
 
 /** Milliseconds after which a frozen process is declared dead. No test lasts that long. */
 const SILENCE = 60_000

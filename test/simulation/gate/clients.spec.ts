@@ -1,10 +1,10 @@
 // What client-only members cost, counted in messages, and whom they wait for.
 
 import { expect } from 'chai'
-import { ClientFleet } from '../../support/sim/client-fleet.js'
-import { trafficOf } from '../../support/sim/client-traffic.js'
-import type { SimNode } from '../../support/sim/sim-node.js'
-import { IDLE, testClientCosts } from '../client-costs.js'
+import { ClientFleet } from '../../support/sim/client-fleet.ts'
+import { trafficOf } from '../../support/sim/client-traffic.ts'
+import type { SimNode } from '../../support/sim/sim-node.ts'
+import { IDLE, testClientCosts } from '../client-costs.ts'
 
 describe('each client of two stores', () => { testClientCosts(64) })
 

@@ -2,10 +2,10 @@
 // member that dials it waits for seconds.
 
 import { expect } from 'chai'
-import { pause } from '../../../src/util/clock.js'
-import { seeded } from '../../support/seeds.js'
-import { CalmCluster, KEYS, SETTLED } from '../../support/sim/calm-cluster.js'
-import type { SimNode, SimNodeInit } from '../../support/sim/sim-node.js'
+import { pause } from '../../../src/util/clock.ts'
+import { seeded } from '../../support/seeds.ts'
+import { CalmCluster, KEYS, SETTLED } from '../../support/sim/calm-cluster.ts'
+import type { SimNode, SimNodeInit } from '../../support/sim/sim-node.ts'
 
 const SEEDS = (process.env['SEED'] ?? '2').split(',').map(Number)
 const MEMBERS = 4

@@ -2,10 +2,10 @@
 // graceful stop is no death and delays no join, however the two overlap.
 
 import { expect } from 'chai'
-import { LEASE } from '../../../src/util/time-windows.js'
-import { seeded } from '../../support/seeds.js'
-import { CalmCluster, KEYS, SETTLED } from '../../support/sim/calm-cluster.js'
-import type { SimNode } from '../../support/sim/sim-node.js'
+import { LEASE } from '../../../src/util/time-windows.ts'
+import { seeded } from '../../support/seeds.ts'
+import { CalmCluster, KEYS, SETTLED } from '../../support/sim/calm-cluster.ts'
+import type { SimNode } from '../../support/sim/sim-node.ts'
 
 /** SEED=n repeats one run, and SEEDS=n makes that many. */
 const SEEDS = process.env['SEED'] === undefined

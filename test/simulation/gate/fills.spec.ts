@@ -1,8 +1,8 @@
 // The random runs with fills find each way in which an owner's empty entry proves too little.
 
 import { expect } from 'chai'
-import { FILL_MUTATIONS } from '../../support/sim/mutations/fills.js'
-import { simulate } from '../../support/sim/simulate.js'
+import { FILL_MUTATIONS } from '../../support/sim/mutations/fills.ts'
+import { simulate } from '../../support/sim/simulate.ts'
 
 /** Each mutation usually fails one of the first thirty runs. Some cause other failures too. */
 const MOST_RUNS = 200

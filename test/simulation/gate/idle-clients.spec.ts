@@ -1,11 +1,11 @@
 // Clients that are frozen most of the time, or hear of no removal because they have no lease.
 
 import { expect } from 'chai'
-import { ClientFleet } from '../../support/sim/client-fleet.js'
-import { simulateIdleFleet } from '../../support/sim/idle-fleet.js'
-import { SETTLED, expectOutcome } from '../../support/sim/scenario.js'
-import type { World } from '../../support/sim/scenario.js'
-import type { SimNode } from '../../support/sim/sim-node.js'
+import { ClientFleet } from '../../support/sim/client-fleet.ts'
+import { simulateIdleFleet } from '../../support/sim/idle-fleet.ts'
+import { SETTLED, expectOutcome } from '../../support/sim/scenario.ts'
+import type { World } from '../../support/sim/scenario.ts'
+import type { SimNode } from '../../support/sim/sim-node.ts'
 
 /** SEEDS=n makes so many runs. Four have one and two stores, with names and without. */
 const COUNT = Number(process.env['SEEDS'] ?? 4)

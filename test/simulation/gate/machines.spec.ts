@@ -2,9 +2,9 @@
 // and next to nothing that its processes had is loaded again.
 
 import { expect } from 'chai'
-import { CalmCluster } from '../../support/sim/calm-cluster.js'
-import { seeded } from '../../support/seeds.js'
-import type { Place, SimNode } from '../../support/sim/sim-node.js'
+import { CalmCluster } from '../../support/sim/calm-cluster.ts'
+import { seeded } from '../../support/seeds.ts'
+import type { Place, SimNode } from '../../support/sim/sim-node.ts'
 
 const SEEDS = 1
 const KEYS = Array.from({ length: 200 }, (_, i) => `k${i}`)

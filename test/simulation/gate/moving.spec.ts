@@ -2,8 +2,8 @@
 // and loaded by nobody.
 
 import { expect } from 'chai'
-import { CalmCluster } from '../../support/sim/calm-cluster.js'
-import type { SimNode } from '../../support/sim/sim-node.js'
+import { CalmCluster } from '../../support/sim/calm-cluster.ts'
+import type { SimNode } from '../../support/sim/sim-node.ts'
 
 const SEEDS = 5
 const KEYS = Array.from({ length: 40 }, (_, i) => `k${i}`)

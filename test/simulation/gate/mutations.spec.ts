@@ -1,7 +1,7 @@
 // Each safeguard has a scripted scenario that passes with it, and breaks the expected guarantee without it.
 
-import { MUTATIONS } from '../../support/sim/mutations.js'
-import { expectOutcome } from '../../support/sim/scenario.js'
+import { MUTATIONS } from '../../support/sim/mutations.ts'
+import { expectOutcome } from '../../support/sim/scenario.ts'
 
 /** No scenario depends on its seed. SCENARIO_SEEDS=100 checks that after a change. */
 const SEEDS = Number(process.env['SCENARIO_SEEDS'] ?? 3)

@@ -1,11 +1,11 @@
 // In virtual time: what is kept and what is removed when writes overlap with freezes, restarts and joins.
 
 import { expect } from 'chai'
-import { BAR, CATCH_UP, REPLICATE, STORE } from '../../../src/rpc/messages/invalidation.js'
-import { OFFER } from '../../../src/rpc/messages/transfer.js'
-import { MAX_LOGGED_REMOVALS } from '../../../src/util/constants.js'
-import { CATCH_UP_TIMEOUT, MAX_STANDSTILL } from '../../../src/util/time-windows.js'
-import { MOMENT, SETTLED, expectOutcome, type Process, type Scenario, type World } from '../../support/sim/scenario.js'
+import { BAR, CATCH_UP, REPLICATE, STORE } from '../../../src/rpc/messages/invalidation.ts'
+import { OFFER } from '../../../src/rpc/messages/transfer.ts'
+import { MAX_LOGGED_REMOVALS } from '../../../src/util/constants.ts'
+import { CATCH_UP_TIMEOUT, MAX_STANDSTILL } from '../../../src/util/time-windows.ts'
+import { MOMENT, SETTLED, expectOutcome, type Process, type Scenario, type World } from '../../support/sim/scenario.ts'
 
 /** Milliseconds for five round trips on the network of a scenario. */
 const FEW_ROUND_TRIPS = 20

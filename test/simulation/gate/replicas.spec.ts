@@ -2,13 +2,13 @@
 // nobody.
 
 import { expect } from 'chai'
-import { REPLICA_DELAY } from '../../../src/util/constants.js'
-import { ANSWER_TIME } from '../../../src/util/patience.js'
-import { REMOVALS_KEPT_FOR } from '../../../src/util/time-windows.js'
-import { patch } from '../../support/patch.js'
-import { CalmCluster } from '../../support/sim/calm-cluster.js'
-import { SimTransport } from '../../support/sim/sim-transport.js'
-import type { SimNode } from '../../support/sim/sim-node.js'
+import { REPLICA_DELAY } from '../../../src/util/constants.ts'
+import { ANSWER_TIME } from '../../../src/util/patience.ts'
+import { REMOVALS_KEPT_FOR } from '../../../src/util/time-windows.ts'
+import { patch } from '../../support/patch.ts'
+import { CalmCluster } from '../../support/sim/calm-cluster.ts'
+import { SimTransport } from '../../support/sim/sim-transport.ts'
+import type { SimNode } from '../../support/sim/sim-node.ts'
 
 const SEEDS = 3
 const KEYS = Array.from({ length: 40 }, (_, i) => `k${i}`)

@@ -1,12 +1,12 @@
 // Counts the requests and connections that a change of the ring causes.
 
 import { expect } from 'chai'
-import { PULL, type Pull } from '../../../src/rpc/messages/transfer.js'
-import { Peer } from '../../../src/rpc/peer.js'
-import { TAKE_OVER_WINDOW } from '../../../src/util/time-windows.js'
-import { patch } from '../../support/patch.js'
-import { countRequests } from '../../support/sim/requests.js'
-import { MOMENT, SETTLED, expectOutcome, type Process, type World, type Scenario } from '../../support/sim/scenario.js'
+import { PULL, type Pull } from '../../../src/rpc/messages/transfer.ts'
+import { Peer } from '../../../src/rpc/peer.ts'
+import { TAKE_OVER_WINDOW } from '../../../src/util/time-windows.ts'
+import { patch } from '../../support/patch.ts'
+import { countRequests } from '../../support/sim/requests.ts'
+import { MOMENT, SETTLED, expectOutcome, type Process, type World, type Scenario } from '../../support/sim/scenario.ts'
 
 const SIZE = 12
 const CHANGES: Record<string, (world: World, member: Process) => Promise<void> | void> = {

@@ -2,8 +2,8 @@
 // healthy. Afterwards it must recover at once, and its backlog may add only a part to the usual requests.
 
 import { expect } from 'chai'
-import { Fleet } from '../../support/sim/fleet.js'
-import { countRequests } from '../../support/sim/requests.js'
+import { Fleet } from '../../support/sim/fleet.ts'
+import { countRequests } from '../../support/sim/requests.ts'
 
 const SEED = Number(process.env['SEED'] ?? 1)
 /** `npm run test:all` also runs 64 members, which take minutes. */

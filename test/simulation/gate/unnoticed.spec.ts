@@ -1,10 +1,10 @@
 // In virtual time: callers do not wait for members that come and go.
 
 import { expect } from 'chai'
-import { HAND_OVER_DELAY } from '../../../src/util/constants.js'
-import { CONTACT_EXPECTED, CalmCluster, KEYS, SETTLED } from '../../support/sim/calm-cluster.js'
-import type { Group } from '../../../src/index.js'
-import type { SimNode } from '../../support/sim/sim-node.js'
+import { HAND_OVER_DELAY } from '../../../src/util/constants.ts'
+import { CONTACT_EXPECTED, CalmCluster, KEYS, SETTLED } from '../../support/sim/calm-cluster.ts'
+import type { Group } from '../../../src/index.ts'
+import type { SimNode } from '../../support/sim/sim-node.ts'
 
 const keysUpTo = (count: number): string[] => Array.from({ length: count }, (_, i) => `k${i}`)
 

@@ -1,3 +1,3 @@
-import { testWriteCosts } from '../write-costs.js'
+import { testWriteCosts } from '../write-costs.ts'
 
 describe('the requests for a write grow in proportion to the members', () => { testWriteCosts(16, false) })

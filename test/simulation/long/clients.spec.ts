@@ -1,3 +1,3 @@
-import { testClientCosts } from '../client-costs.js'
+import { testClientCosts } from '../client-costs.ts'
 
 describe('each client of two stores', () => { testClientCosts(500) })

@@ -1,9 +1,9 @@
 // In virtual time: members restart one after the other, while callers keep setting and getting popular keys.
 
 import { expect } from 'chai'
-import { CalmCluster, SETTLED } from '../../support/sim/calm-cluster.js'
-import { seeded } from '../../support/seeds.js'
-import type { SimNode } from '../../support/sim/sim-node.js'
+import { CalmCluster, SETTLED } from '../../support/sim/calm-cluster.ts'
+import { seeded } from '../../support/seeds.ts'
+import type { SimNode } from '../../support/sim/sim-node.ts'
 
 const KEYS = Array.from({ length: 500 }, (_, i) => `k${i}`)
 /** Milliseconds between two sets, and between two gets. */

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import { checkLossBudget } from '../../support/sim/loss-budget.js'
-import { simulate } from '../../support/sim/simulate.js'
-import type { SimulateOptions } from '../../support/sim/simulate.js'
+import { checkLossBudget } from '../../support/sim/loss-budget.ts'
+import { simulate } from '../../support/sim/simulate.ts'
+import type { SimulateOptions } from '../../support/sim/simulate.ts'
 
 /** SEED=n replays one run, SEEDS=n makes so many. */
 const ONE = process.env['SEED'] === undefined ? undefined : Number(process.env['SEED'])

@@ -1,6 +1,6 @@
 // Which faults are tried: as many in each folder of src/ as its lines say, of all kinds alike.
 
-import type { Place } from './places.js'
+import type { Place } from './places.ts'
 
 export interface Source { file: string, content: string, places: readonly Place[] }
 

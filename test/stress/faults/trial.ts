@@ -6,7 +6,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
-import type { Reach, TestId } from './reach.js'
+import type { Reach, TestId } from './reach.ts'
 
 /** A test that failed; without a file when the specs did not even run, or did not end. */
 export interface Failure {

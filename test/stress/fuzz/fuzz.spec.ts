@@ -1,12 +1,12 @@
 // 100,000 cases of malformed input. `npm run fuzz` tries more.
 
 import { expect } from 'chai'
-import { SEED } from '../../support/seeds.js'
-import { Fuzzer } from './fuzzer.js'
-import { casesOf, inputText } from './report.js'
-import { TARGETS } from './targets.js'
-import { Watchdog } from './watchdog.js'
-import type { Target } from './target.js'
+import { SEED } from '../../support/seeds.ts'
+import { Fuzzer } from './fuzzer.ts'
+import { casesOf, inputText } from './report.ts'
+import { TARGETS } from './targets.ts'
+import { Watchdog } from './watchdog.ts'
+import type { Target } from './target.ts'
 
 const CASES = 100_000
 /** Of a good part of them the first look must not be the last one. */

@@ -1,13 +1,13 @@
 // Runs the cases of a target, and finds out which of them is at fault when something is.
 
 import { performance } from 'node:perf_hooks'
-import { InvariantError } from './target.js'
-import { heldMemory, residentMemory } from './memory.js'
-import { minimised } from './minimise.js'
-import { Random, seedOf } from './random.js'
-import { Uncaught } from './uncaught.js'
-import type { Target, Verdict } from './target.js'
-import type { Watchdog } from './watchdog.js'
+import { InvariantError } from './target.ts'
+import { heldMemory, residentMemory } from './memory.ts'
+import { minimised } from './minimise.ts'
+import { Random, seedOf } from './random.ts'
+import { Uncaught } from './uncaught.ts'
+import type { Target, Verdict } from './target.ts'
+import type { Watchdog } from './watchdog.ts'
 
 /** Milliseconds that a case may take. */
 const SLOW = 250

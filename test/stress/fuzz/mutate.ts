@@ -1,7 +1,7 @@
 // What becomes of good bytes on their way to a parser: what a fault on the line, or somebody who means harm, makes of
 // them.
 
-import type { Random } from './random.js'
+import type { Random } from './random.ts'
 
 /** Numbers that lengths are replaced by. */
 const LENGTHS = [0, 1, 2, 4, 5, 255, 65_535, 69_632, 2 ** 31 - 1, 2 ** 31, 2 ** 32 - 1]

@@ -1,6 +1,6 @@
 // What a case is made of: every choice of it follows from one number, so that it can be had again.
 
-import { seeded } from '../../support/seeds.js'
+import { seeded } from '../../support/seeds.ts'
 
 /** Where lengths and numbers go wrong, if anywhere. */
 const EDGES = [

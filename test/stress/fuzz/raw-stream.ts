@@ -3,7 +3,7 @@
 
 import { AbstractStream } from '@libp2p/utils'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { fakeLog } from '../../support/fake-log.js'
+import { fakeLog } from '../../support/fake-log.ts'
 import type { Stream } from '@libp2p/interface'
 
 export class RawStream extends AbstractStream {

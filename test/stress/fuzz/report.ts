@@ -1,7 +1,7 @@
 // What a run says of itself.
 
-import type { Report } from './fuzzer.js'
-import type { Target } from './target.js'
+import type { Report } from './fuzzer.ts'
+import type { Target } from './target.ts'
 
 /** Characters of an input that are shown. */
 const MAX_SHOWN = 20_000

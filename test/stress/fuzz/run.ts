@@ -3,10 +3,10 @@
 // One of them again: npm run fuzz -- --target frames --seed 7 --case 4711
 
 import { parseArgs } from 'node:util'
-import { Fuzzer } from './fuzzer.js'
-import { casesOf, heading, inputText, row } from './report.js'
-import { TARGETS } from './targets.js'
-import { Watchdog } from './watchdog.js'
+import { Fuzzer } from './fuzzer.ts'
+import { casesOf, heading, inputText, row } from './report.ts'
+import { TARGETS } from './targets.ts'
+import { Watchdog } from './watchdog.ts'
 
 const { values } = parseArgs({
   options: {

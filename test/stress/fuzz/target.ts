@@ -1,6 +1,6 @@
 // What is fuzzed: where inputs come from, what they are put into, and what has to hold of it.
 
-import type { Random } from './random.js'
+import type { Random } from './random.ts'
 
 /** Whether an input was taken for a good one. Both are well; what is not is thrown. */
 export type Verdict = 'accepted' | 'refused'

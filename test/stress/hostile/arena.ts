@@ -1,11 +1,11 @@
 // A victim and an honest member, each a process of its own, and a third process that attacks the victim: what each
 // attack costs the victim's memory and the honest member's gets, and what becomes of the attacker.
 
-import { until } from '../../support/until.js'
-import { Remote, killAll } from './remote.js'
-import type { Attack } from './attack.js'
-import type { AttackerCalls } from './attacker.js'
-import type { MemberCalls } from './member.js'
+import { until } from '../../support/until.ts'
+import { Remote, killAll } from './remote.ts'
+import type { Attack } from './attack.ts'
+import type { AttackerCalls } from './attacker.ts'
+import type { MemberCalls } from './member.ts'
 
 export interface Outcome {
   readonly attack: Attack

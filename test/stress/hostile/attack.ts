@@ -1,7 +1,7 @@
 // What an attack is, and what it has to work with. Each is a file in attacks/, run in a process of its own by
 // attacker.ts.
 
-import type { Group, StandaloneGroupcache } from '../../../src/index.js'
+import type { Group, StandaloneGroupcache } from '../../../src/index.ts'
 import type { Connection, Stream } from '@libp2p/interface'
 
 export interface Attack {

@@ -1,12 +1,12 @@
 // The process of the attackers: for each attack a member of its own, which does what the attack does. Run by arena.ts.
 
-import { bootstrap, createGroupcache } from '../../../src/index.js'
-import { attacks } from './attacks/index.js'
-import { answerCalls } from './remote.js'
-import { CLUSTER, GROUP, loads } from './values.js'
-import type { Group, StandaloneGroupcache } from '../../../src/index.js'
+import { bootstrap, createGroupcache } from '../../../src/index.ts'
+import { attacks } from './attacks/index.ts'
+import { answerCalls } from './remote.ts'
+import { CLUSTER, GROUP, loads } from './values.ts'
+import type { Group, StandaloneGroupcache } from '../../../src/index.ts'
 import type { Connection, Stream } from '@libp2p/interface'
-import type { Attack, Target } from './attack.js'
+import type { Attack, Target } from './attack.ts'
 
 /** Between two attempts of an attacker that was cut off. */
 const PAUSE = 25

@@ -1,8 +1,8 @@
 // Bytes of the protocol, for those who send what is not meant to be sent.
 
-import { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
+import { FrameWriter } from '../../../src/rpc/wire/frame-writer.ts'
 import type { Stream } from '@libp2p/interface'
-import type { Target } from './attack.js'
+import type { Target } from './attack.ts'
 
 export const MIB = 1024 * 1024
 

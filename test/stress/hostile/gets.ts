@@ -1,7 +1,7 @@
 // The gets of the honest member: so many a second, as a service makes them, or as many as it can.
 
 import { inspect } from 'node:util'
-import type { Group } from '../../../src/index.js'
+import type { Group } from '../../../src/index.ts'
 
 export interface Speed {
   /** Gets that were answered. */

@@ -1,12 +1,12 @@
 // A process with an honest member: the victim, or the one that makes gets of the victim's keys. Run by arena.ts.
 
-import { bootstrap, createGroupcache } from '../../../src/index.js'
-import { until } from '../../support/until.js'
-import { getFor } from './gets.js'
-import { answerCalls } from './remote.js'
-import { CLUSTER, GROUP, LARGE, hangingLoads, loads } from './values.js'
-import type { Group, StandaloneGroupcache } from '../../../src/index.js'
-import type { Speed } from './gets.js'
+import { bootstrap, createGroupcache } from '../../../src/index.ts'
+import { until } from '../../support/until.ts'
+import { getFor } from './gets.ts'
+import { answerCalls } from './remote.ts'
+import { CLUSTER, GROUP, LARGE, hangingLoads, loads } from './values.ts'
+import type { Group, StandaloneGroupcache } from '../../../src/index.ts'
+import type { Speed } from './gets.ts'
 
 const KEYS = 200
 /** Callers of the victim's own that want keys of the attacker. */

@@ -1,7 +1,7 @@
 // A process that answers calls over IPC: the parent's end, and the child's.
 
 import { fork } from 'node:child_process'
-import { program } from '../../support/program.js'
+import { program } from '../../support/program.ts'
 import type { ChildProcess } from 'node:child_process'
 
 // what a process can be asked to do is an interface of functions, whatever they take

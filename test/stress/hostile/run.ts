@@ -1,9 +1,9 @@
 // Runs the attacks by hand and prints what came of them: npm run hostile [-- --flat-out] [name …]
 
 import { parseArgs } from 'node:util'
-import { Arena, median } from './arena.js'
-import { attacks } from './attacks/index.js'
-import type { Outcome } from './arena.js'
+import { Arena, median } from './arena.ts'
+import { attacks } from './attacks/index.ts'
+import type { Outcome } from './arena.ts'
 
 const WINDOWS = 3
 const WINDOW = 1_000

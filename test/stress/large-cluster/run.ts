@@ -9,12 +9,12 @@
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { slowest, staleReads, tell } from '../../support/history.js'
-import { Origin } from '../../support/origin.js'
-import { SEED, seeded } from '../../support/seeds.js'
-import { until } from '../../support/until.js'
-import { Updates } from '../../support/updates.js'
-import { WorkerProcess, endWorkers } from '../../support/worker-process.js'
+import { slowest, staleReads, tell } from '../../support/history.ts'
+import { Origin } from '../../support/origin.ts'
+import { SEED, seeded } from '../../support/seeds.ts'
+import { until } from '../../support/until.ts'
+import { Updates } from '../../support/updates.ts'
+import { WorkerProcess, endWorkers } from '../../support/worker-process.ts'
 
 /** Each process reads once a second, and the whole cluster writes as often: all share the cores of one machine. */
 const READS = { perSecond: 1, tick: 1_000, isZipf: true }

@@ -1,7 +1,7 @@
 // Somebody at an overloaded member who has nothing to do with it: gets and removals in another group, and a look
 // at who is a member. Runs in the worker.
 
-import type { Group, StandaloneGroupcache } from '../../../src/index.js'
+import type { Group, StandaloneGroupcache } from '../../../src/index.ts'
 
 export interface BystanderReport {
   gets: number

@@ -1,7 +1,7 @@
 // What a process of the overload tests can be asked.
 
-import type { Tally } from './arrivals.js'
-import type { BystanderReport } from './bystander.js'
+import type { Tally } from './arrivals.ts'
+import type { BystanderReport } from './bystander.ts'
 
 export type ScenarioName = 'gets' | 'slow loader' | 'hot key' | 'huge values'
 

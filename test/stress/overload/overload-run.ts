@@ -2,11 +2,11 @@
 
 import { randomUUID } from 'node:crypto'
 import { fileURLToPath } from 'node:url'
-import { Child } from '../../support/child.js'
-import { quantile } from './arrivals.js'
-import type { Tally } from './arrivals.js'
-import type { BystanderReport } from './bystander.js'
-import type { OverloadCalls, ScenarioName } from './calls.js'
+import { Child } from '../../support/child.ts'
+import { quantile } from './arrivals.ts'
+import type { Tally } from './arrivals.ts'
+import type { BystanderReport } from './bystander.ts'
+import type { OverloadCalls, ScenarioName } from './calls.ts'
 
 const WORKER = fileURLToPath(new URL('./worker.ts', import.meta.url))
 const MEMBERS = 3

@@ -3,8 +3,8 @@
 //   npm run overload [-- --only 'slow loader']
 
 import { parseArgs } from 'node:util'
-import { OverloadRun, PLANS } from './overload-run.js'
-import type { Outcome } from './overload-run.js'
+import { OverloadRun, PLANS } from './overload-run.ts'
+import type { Outcome } from './overload-run.ts'
 
 const { values } = parseArgs({ options: { only: { type: 'string' } } })
 

@@ -1,9 +1,9 @@
 // What members are overloaded with: for each scenario the group, the calls, and what is a right answer.
 
 import { setTimeout as delay } from 'node:timers/promises'
-import { bytes } from '../../../src/index.js'
-import type { GroupOptions, StandaloneGroupcache } from '../../../src/index.js'
-import type { ScenarioName } from './calls.js'
+import { bytes } from '../../../src/index.ts'
+import type { GroupOptions, StandaloneGroupcache } from '../../../src/index.ts'
+import type { ScenarioName } from './calls.ts'
 
 const MIB = 1024 * 1024
 

@@ -3,14 +3,14 @@
 
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { setImmediate as nextRound } from 'node:timers/promises'
-import { bootstrap, createGroupcache } from '../../../src/index.js'
-import { serve } from '../../support/child.js'
-import { Arrivals } from './arrivals.js'
-import { Bystander } from './bystander.js'
-import { scenario } from './scenarios.js'
-import type { Group, StandaloneGroupcache } from '../../../src/index.js'
-import type { OverloadCalls, Recovery, ScenarioName } from './calls.js'
-import type { Scenario } from './scenarios.js'
+import { bootstrap, createGroupcache } from '../../../src/index.ts'
+import { serve } from '../../support/child.ts'
+import { Arrivals } from './arrivals.ts'
+import { Bystander } from './bystander.ts'
+import { scenario } from './scenarios.ts'
+import type { Group, StandaloneGroupcache } from '../../../src/index.ts'
+import type { OverloadCalls, Recovery, ScenarioName } from './calls.ts'
+import type { Scenario } from './scenarios.ts'
 
 const MIB = 1024 * 1024
 const SAMPLE_EVERY = 50

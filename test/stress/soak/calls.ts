@@ -1,7 +1,7 @@
 // What a process of the long run can be asked, and what it tells.
 
-import type { Tally } from './load.js'
-import type { Vitals } from './vitals.js'
+import type { Tally } from './load.ts'
+import type { Vitals } from './vitals.ts'
 
 export interface SoakCalls {
   /** @returns where it listens */

@@ -1,6 +1,6 @@
 // What happens to the members that do not stay: they leave, are killed, frozen, and come back; guests come and go.
 
-import type { SoakCluster } from './soak-cluster.js'
+import type { SoakCluster } from './soak-cluster.ts'
 
 export interface ChurnEvent { at: number, what: string, name: string }
 

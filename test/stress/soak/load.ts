@@ -1,11 +1,11 @@
 // What one process of the long run asks of its caches, at a constant rate, and whether it was answered rightly.
 // Runs in the worker.
 
-import { faultOf, keysWith, large, small, tagOf, valueOf, versionOf, LARGE_KEYS, SMALL_KEYS } from './values.js'
-import { seeded } from '../../support/seeds.js'
-import type { OriginClient } from '../../support/origin.js'
-import type { Group } from '../../../src/index.js'
-import type { Value } from './values.js'
+import { faultOf, keysWith, large, small, tagOf, valueOf, versionOf, LARGE_KEYS, SMALL_KEYS } from './values.ts'
+import { seeded } from '../../support/seeds.ts'
+import type { OriginClient } from '../../support/origin.ts'
+import type { Group } from '../../../src/index.ts'
+import type { Value } from './values.ts'
 
 export interface Groups {
   values: Group<Value>

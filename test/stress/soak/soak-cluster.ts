@@ -2,11 +2,11 @@
 
 import { randomUUID } from 'node:crypto'
 import { fileURLToPath } from 'node:url'
-import { Child } from '../../support/child.js'
-import { Origin } from '../../support/origin.js'
-import type { SoakCalls, Told } from './calls.js'
-import type { Tally } from './load.js'
-import type { Vitals } from './vitals.js'
+import { Child } from '../../support/child.ts'
+import { Origin } from '../../support/origin.ts'
+import type { SoakCalls, Told } from './calls.ts'
+import type { Tally } from './load.ts'
+import type { Vitals } from './vitals.ts'
 
 const WORKER = fileURLToPath(new URL('./worker.ts', import.meta.url))
 export const STAYING: readonly string[] = ['stays 1', 'stays 2']

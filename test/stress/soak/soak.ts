@@ -8,13 +8,13 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { seeded } from '../../support/seeds.js'
-import { Churn, pause } from './churn.js'
-import { PASSING, STAYING, SoakCluster } from './soak-cluster.js'
-import { VITALS } from './vitals.js'
-import { findings, warmUpOf } from './verdict.js'
-import type { Sample } from './soak-cluster.js'
-import type { Finding } from './verdict.js'
+import { seeded } from '../../support/seeds.ts'
+import { Churn, pause } from './churn.ts'
+import { PASSING, STAYING, SoakCluster } from './soak-cluster.ts'
+import { VITALS } from './vitals.ts'
+import { findings, warmUpOf } from './verdict.ts'
+import type { Sample } from './soak-cluster.ts'
+import type { Finding } from './verdict.ts'
 
 const { values } = parseArgs({
   options: {

@@ -1,10 +1,10 @@
 // What a long run proves: which quantities of which process grow, if any.
 
-import { seeded } from '../../support/seeds.js'
-import { binned, median, trendOf } from './trend.js'
-import type { Pick, Trend } from './trend.js'
-import type { Sample } from './soak-cluster.js'
-import type { Vitals } from './vitals.js'
+import { seeded } from '../../support/seeds.ts'
+import { binned, median, trendOf } from './trend.ts'
+import type { Pick, Trend } from './trend.ts'
+import type { Sample } from './soak-cluster.ts'
+import type { Vitals } from './vitals.ts'
 
 interface Watched {
   quantity: keyof Vitals

@@ -2,8 +2,8 @@
 
 import { getEventListeners } from 'node:events'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
-import type { GroupStats, StandaloneGroupcache } from '../../../src/index.js'
-import type { WaitingTimers } from '../../support/timers.js'
+import type { GroupStats, StandaloneGroupcache } from '../../../src/index.ts'
+import type { WaitingTimers } from '../../support/timers.ts'
 
 const MIB = 1024 * 1024
 

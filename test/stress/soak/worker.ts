@@ -2,17 +2,17 @@
 // Run with tsx.
 
 import { setTimeout as delay } from 'node:timers/promises'
-import { bootstrap, bytes, createGroupcache } from '../../../src/index.js'
-import { serve, tell } from '../../support/child.js'
-import { OriginClient } from '../../support/origin.js'
-import { WaitingTimers } from '../../support/timers.js'
-import { SoakLoad } from './load.js'
-import { blobOf, tagOf, valueOf } from './values.js'
-import { VitalSigns } from './vitals.js'
-import type { StandaloneGroupcache } from '../../../src/index.js'
-import type { SoakCalls, Told } from './calls.js'
-import type { Groups } from './load.js'
-import type { Value } from './values.js'
+import { bootstrap, bytes, createGroupcache } from '../../../src/index.ts'
+import { serve, tell } from '../../support/child.ts'
+import { OriginClient } from '../../support/origin.ts'
+import { WaitingTimers } from '../../support/timers.ts'
+import { SoakLoad } from './load.ts'
+import { blobOf, tagOf, valueOf } from './values.ts'
+import { VitalSigns } from './vitals.ts'
+import type { StandaloneGroupcache } from '../../../src/index.ts'
+import type { SoakCalls, Told } from './calls.ts'
+import type { Groups } from './load.ts'
+import type { Value } from './values.ts'
 
 // the map of each file that an error's stack leads through is parsed, and kept for ever: that grows for an hour, and no
 // user has it

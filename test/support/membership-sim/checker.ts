@@ -1,13 +1,13 @@
 // Looks at what the members say, and at what they have found when all is over.
 
-import { isPresent } from '../../../src/base/presence.js'
-import { HashRing, hash32 } from '../../../src/ring/hash-ring.js'
-import { lineOf } from './sim-process.js'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
-import type { MemberChange } from '../../../src/membership/member-states.js'
-import type { Timing } from '../../../src/base/types/groupcache.js'
-import type { Network } from './network.js'
-import type { SimProcess } from './sim-process.js'
+import { isPresent } from '../../../src/base/presence.ts'
+import { HashRing, hash32 } from '../../../src/ring/hash-ring.ts'
+import { lineOf } from './sim-process.ts'
+import type { MemberRecord } from '../../../src/membership/member-record.ts'
+import type { MemberChange } from '../../../src/membership/member-states.ts'
+import type { Timing } from '../../../src/base/types/groupcache.ts'
+import type { Network } from './network.ts'
+import type { SimProcess } from './sim-process.ts'
 
 const KEYS = Array.from({ length: 200 }, (_, i) => hash32(`key ${i}`))
 /** Timers of one member: some of its own, and some for each one it knows. */

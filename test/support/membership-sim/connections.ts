@@ -1,8 +1,8 @@
 // Connections between processes, each end on its own: the two need not agree about whether there is one.
 
-import type { Scheduler } from '../sim/sim-clock.js'
-import type { SimProcess } from './sim-process.js'
-import type { Weathers } from './weather.js'
+import type { Scheduler } from '../sim/sim-clock.ts'
+import type { SimProcess } from './sim-process.ts'
+import type { Weathers } from './weather.ts'
 
 /** One side's end of a connection. */
 export interface End {

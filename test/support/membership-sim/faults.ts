@@ -1,10 +1,10 @@
 // What befalls a cluster.
 
-import { Lasting } from './lasting.js'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
-import type { FaultKind, Plan } from './plan.js'
-import type { Network } from './network.js'
-import type { SimProcess, WakeOrder } from './sim-process.js'
+import { Lasting } from './lasting.ts'
+import type { MemberRecord } from '../../../src/membership/member-record.ts'
+import type { FaultKind, Plan } from './plan.ts'
+import type { Network } from './network.ts'
+import type { SimProcess, WakeOrder } from './sim-process.ts'
 
 /** Who starts again: under its name; with its id or another one. */
 export interface Rebirth { of: SimProcess, hasSameId: boolean, hasSameHost: boolean }

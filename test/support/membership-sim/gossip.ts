@@ -1,11 +1,11 @@
 // Gossip as gossipsub spreads it: to the author's peers at once, from each to those of its mesh, and what got
 // lost by offers to others at each heartbeat.
 
-import type { MemberRecord } from '../../../src/membership/member-record.js'
-import type { Connections } from './connections.js'
-import type { Scheduler } from '../sim/sim-clock.js'
-import type { SimProcess } from './sim-process.js'
-import type { Weathers } from './weather.js'
+import type { MemberRecord } from '../../../src/membership/member-record.ts'
+import type { Connections } from './connections.ts'
+import type { Scheduler } from '../sim/sim-clock.ts'
+import type { SimProcess } from './sim-process.ts'
+import type { Weathers } from './weather.ts'
 
 export interface Message {
   readonly author: string

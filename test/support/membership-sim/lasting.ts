@@ -1,7 +1,7 @@
 // Faults that last for a while, and whom they give an excuse.
 
-import type { Scheduler } from '../sim/sim-clock.js'
-import type { SimProcess } from './sim-process.js'
+import type { Scheduler } from '../sim/sim-clock.ts'
+import type { SimProcess } from './sim-process.ts'
 
 export class Lasting {
   readonly #scheduler: Scheduler

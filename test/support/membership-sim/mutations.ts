@@ -1,15 +1,15 @@
 // Each mutation takes one safeguard out of the membership, and names the scenario that fails without it.
 
-import { AwakeClock } from '../../../src/util/awake-clock.js'
-import { ProbeOrder } from '../../../src/membership/probe-order.js'
-import { Suspicions } from '../../../src/membership/suspicions.js'
-import { Membership } from '../../../src/membership/membership.js'
-import { MemberStates } from '../../../src/membership/member-states.js'
-import { Timers } from '../../../src/util/timers.js'
-import { all, nothing, patch } from '../patch.js'
-import * as scenarios from './scenarios.js'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
-import type { Scenario } from './scenario.js'
+import { AwakeClock } from '../../../src/util/awake-clock.ts'
+import { ProbeOrder } from '../../../src/membership/probe-order.ts'
+import { Suspicions } from '../../../src/membership/suspicions.ts'
+import { Membership } from '../../../src/membership/membership.ts'
+import { MemberStates } from '../../../src/membership/member-states.ts'
+import { Timers } from '../../../src/util/timers.ts'
+import { all, nothing, patch } from '../patch.ts'
+import * as scenarios from './scenarios.ts'
+import type { MemberRecord } from '../../../src/membership/member-record.ts'
+import type { Scenario } from './scenario.ts'
 
 export interface Mutation {
   name: string

@@ -1,17 +1,17 @@
 // Memberships in virtual time: their processes, and all that passes between them.
 
-import { Scheduler } from '../sim/sim-clock.js'
-import { Trace } from '../sim/trace.js'
-import { seeded } from '../seeds.js'
-import { Connections } from './connections.js'
-import { Gossip } from './gossip.js'
-import { SimProcess } from './sim-process.js'
-import { Weathers } from './weather.js'
-import type { MemberChange } from '../../../src/membership/member-states.js'
-import type { Timing } from '../../../src/base/types/groupcache.js'
-import type { End } from './connections.js'
-import type { SimProcessInit } from './sim-process.js'
-import type { Weather } from './weather.js'
+import { Scheduler } from '../sim/sim-clock.ts'
+import { Trace } from '../sim/trace.ts'
+import { seeded } from '../seeds.ts'
+import { Connections } from './connections.ts'
+import { Gossip } from './gossip.ts'
+import { SimProcess } from './sim-process.ts'
+import { Weathers } from './weather.ts'
+import type { MemberChange } from '../../../src/membership/member-states.ts'
+import type { Timing } from '../../../src/base/types/groupcache.ts'
+import type { End } from './connections.ts'
+import type { SimProcessInit } from './sim-process.ts'
+import type { Weather } from './weather.ts'
 
 export interface NetworkInit {
   seed: number

@@ -1,8 +1,8 @@
 // What a run is like: everything that is decided before it begins, by its seed.
 
-import { TIMINGS } from '../../../src/membership/timings.js'
-import type { Timing } from '../../../src/base/types/groupcache.js'
-import type { Weather } from './weather.js'
+import { TIMINGS } from '../../../src/membership/timings.ts'
+import type { Timing } from '../../../src/base/types/groupcache.ts'
+import type { Weather } from './weather.ts'
 
 export type FaultKind =
   | 'pause'

@@ -1,13 +1,13 @@
 // The transport of one process: what its membership rules see of the network.
 
-import { isPresent } from '../../../src/base/presence.js'
-import { Reachability, type PollAnswer } from '../../../src/membership/reachability.js'
-import { hostOf } from './sim-process.js'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
-import type { MembershipTransport } from '../../../src/membership/context.js'
-import type { End } from './connections.js'
-import type { Network } from './network.js'
-import type { SimProcess } from './sim-process.js'
+import { isPresent } from '../../../src/base/presence.ts'
+import { Reachability, type PollAnswer } from '../../../src/membership/reachability.ts'
+import { hostOf } from './sim-process.ts'
+import type { MemberRecord } from '../../../src/membership/member-record.ts'
+import type { MembershipTransport } from '../../../src/membership/context.ts'
+import type { End } from './connections.ts'
+import type { Network } from './network.ts'
+import type { SimProcess } from './sim-process.ts'
 
 type Outcome = Awaited<ReturnType<MembershipTransport['connect']>>
 type Heard = Awaited<ReturnType<MembershipTransport['pingBy']>>

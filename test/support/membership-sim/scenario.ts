@@ -1,12 +1,12 @@
 // A small cluster that a test does something to, and that tells what its members see.
 
-import { isPresent } from '../../../src/base/presence.js'
-import { Network } from './network.js'
-import { addressOf, lineOf } from './sim-process.js'
-import { CALM } from './weather.js'
-import { TIMINGS } from '../../../src/membership/timings.js'
-import type { SimProcess } from './sim-process.js'
-import type { Weather } from './weather.js'
+import { isPresent } from '../../../src/base/presence.ts'
+import { Network } from './network.ts'
+import { addressOf, lineOf } from './sim-process.ts'
+import { CALM } from './weather.ts'
+import { TIMINGS } from '../../../src/membership/timings.ts'
+import type { SimProcess } from './sim-process.ts'
+import type { Weather } from './weather.ts'
 
 export interface ScenarioInit {
   seed: number

@@ -1,9 +1,9 @@
 // Scripted scenarios for the safeguards of the membership. Each resolves to whether what its name says came true.
 
-import { TIMINGS } from '../../../src/membership/timings.js'
-import { allSee } from './scenario.js'
-import type { Scenario } from './scenario.js'
-import type { SimProcess } from './sim-process.js'
+import { TIMINGS } from '../../../src/membership/timings.ts'
+import { allSee } from './scenario.ts'
+import type { Scenario } from './scenario.ts'
+import type { SimProcess } from './sim-process.ts'
 
 const { probeInterval, probeTimeout, suspicionMin, exchangeInterval } = TIMINGS.lan
 /** Milliseconds within which a silent member is declared dead, and one that is back is readmitted. */

@@ -1,15 +1,15 @@
 // One process: a real membership, with a simulated network around it.
 
-import { AwakeClock } from '../../../src/util/awake-clock.js'
-import { isPresent } from '../../../src/base/presence.js'
-import { Membership } from '../../../src/membership/membership.js'
-import { SimClock, type Cause, type Host } from '../sim/sim-clock.js'
-import { ProcessTransport } from './process-transport.js'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
-import type { Timing } from '../../../src/base/types/groupcache.js'
-import type { End } from './connections.js'
-import type { Message } from './gossip.js'
-import type { Network } from './network.js'
+import { AwakeClock } from '../../../src/util/awake-clock.ts'
+import { isPresent } from '../../../src/base/presence.ts'
+import { Membership } from '../../../src/membership/membership.ts'
+import { SimClock, type Cause, type Host } from '../sim/sim-clock.ts'
+import { ProcessTransport } from './process-transport.ts'
+import type { MemberRecord } from '../../../src/membership/member-record.ts'
+import type { Timing } from '../../../src/base/types/groupcache.ts'
+import type { End } from './connections.ts'
+import type { Message } from './gossip.ts'
+import type { Network } from './network.ts'
 
 /** What wakes a process first that was paused. */
 export type WakeOrder = 'timers first' | 'as it came' | 'io first'

@@ -1,16 +1,16 @@
 // One run from its seed: the same seed, the same run, to the last microtask.
 
-import { seeded } from '../seeds.js'
-import { withoutStacks } from '../sim/no-stacks.js'
-import { Checker } from './checker.js'
-import { Faults } from './faults.js'
-import { Network } from './network.js'
-import { isFair, planOf, timingOf } from './plan.js'
-import { CALM } from './weather.js'
-import { addressOf } from './sim-process.js'
-import type { Rebirth } from './faults.js'
-import type { Plan } from './plan.js'
-import type { SimProcess } from './sim-process.js'
+import { seeded } from '../seeds.ts'
+import { withoutStacks } from '../sim/no-stacks.ts'
+import { Checker } from './checker.ts'
+import { Faults } from './faults.ts'
+import { Network } from './network.ts'
+import { isFair, planOf, timingOf } from './plan.ts'
+import { CALM } from './weather.ts'
+import { addressOf } from './sim-process.ts'
+import type { Rebirth } from './faults.ts'
+import type { Plan } from './plan.ts'
+import type { SimProcess } from './sim-process.ts'
 
 export interface Outcome {
   seed: number

@@ -1,9 +1,9 @@
 // Counts what the membership of a simulated cluster sends: at a start, when idle, and at each kind of change.
 
-import { all, patch } from '../patch.js'
-import { ProcessTransport } from './process-transport.js'
-import { Scenario } from './scenario.js'
-import type { SimProcess } from './sim-process.js'
+import { all, patch } from '../patch.ts'
+import { ProcessTransport } from './process-transport.ts'
+import { Scenario } from './scenario.ts'
+import type { SimProcess } from './sim-process.ts'
 
 /** Broadcasts by gossip, table exchanges, probes, indirect probes, and polls. */
 const KINDS = ['publish', 'exchange', 'ping', 'pingBy', 'pollBy'] as const

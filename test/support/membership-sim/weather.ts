@@ -1,6 +1,6 @@
 // What the network between the hosts is like, and what is the matter with it at the moment.
 
-import type { Scheduler } from '../sim/sim-clock.js'
+import type { Scheduler } from '../sim/sim-clock.ts'
 
 export interface Weather {
   /** Milliseconds that a message takes: at least, and at random on top. */

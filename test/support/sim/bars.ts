@@ -1,6 +1,6 @@
 // By node and key: of what age a value must be at least, in the order of things.
 
-import type { SimNode } from './sim-node.js'
+import type { SimNode } from './sim-node.ts'
 
 /** All that one kind of change asks of values: to be gone, or not to be taken for fresh. */
 export class AllBars {

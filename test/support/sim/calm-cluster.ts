@@ -1,16 +1,16 @@
 // A few simulated nodes on a network without faults of its own: a spec adds those that it is about.
 
-import { MAX_LOGGED_REMOVALS } from '../../../src/util/constants.js'
-import { TIMINGS } from '../../../src/membership/timings.js'
-import { seeded } from '../seeds.js'
-import { IDS as MORE_IDS } from './ids.js'
-import { Origin } from './origin.js'
-import { Scheduler } from './sim-clock.js'
-import { SimMachine } from './sim-machine.js'
-import { SimNetwork } from './sim-network.js'
-import { SimNode } from './sim-node.js'
-import { Trace } from './trace.js'
-import type { Place, SimNodeInit } from './sim-node.js'
+import { MAX_LOGGED_REMOVALS } from '../../../src/util/constants.ts'
+import { TIMINGS } from '../../../src/membership/timings.ts'
+import { seeded } from '../seeds.ts'
+import { IDS as MORE_IDS } from './ids.ts'
+import { Origin } from './origin.ts'
+import { Scheduler } from './sim-clock.ts'
+import { SimMachine } from './sim-machine.ts'
+import { SimNetwork } from './sim-network.ts'
+import { SimNode } from './sim-node.ts'
+import { Trace } from './trace.ts'
+import type { Place, SimNodeInit } from './sim-node.ts'
 
 const IDS = [
   '12D3KooWLdLSro6nfnw5fz4aEuRzAtNbWzeXTU6Djpx2JSSKApVV',
@@ -144,4 +144,4 @@ export async function overflowLog (cluster: CalmCluster, remover: SimNode): Prom
 }
 
 // tests outside test/unit/ and test/support/ do not import these folders themselves
-export { CONTACT_EXPECTED } from '../../../src/memory/lease.js'
+export { CONTACT_EXPECTED } from '../../../src/memory/lease.ts'

@@ -1,16 +1,16 @@
 // Counts the messages that a join, a leave and a kill cost a cluster whose members hold values, and take no calls.
 
-import { Membership } from '../../../src/membership/membership.js'
-import { TIMINGS } from '../../../src/membership/timings.js'
-import { PING } from '../../../src/rpc/messages/cluster.js'
-import { Requester } from '../../../src/rpc/asking/requester.js'
-import { all, patch } from '../patch.js'
-import { seeded } from '../seeds.js'
-import { idOf } from './ids.js'
-import { Scheduler } from './sim-clock.js'
-import { SimNetwork } from './sim-network.js'
-import { SimNode } from './sim-node.js'
-import { Trace } from './trace.js'
+import { Membership } from '../../../src/membership/membership.ts'
+import { TIMINGS } from '../../../src/membership/timings.ts'
+import { PING } from '../../../src/rpc/messages/cluster.ts'
+import { Requester } from '../../../src/rpc/asking/requester.ts'
+import { all, patch } from '../patch.ts'
+import { seeded } from '../seeds.ts'
+import { idOf } from './ids.ts'
+import { Scheduler } from './sim-clock.ts'
+import { SimNetwork } from './sim-network.ts'
+import { SimNode } from './sim-node.ts'
+import { Trace } from './trace.ts'
 
 /** Milliseconds after which a cluster that has started counts as established. */
 const SETTLED = 15_000

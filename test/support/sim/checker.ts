@@ -17,19 +17,19 @@
 // With a quorum, a removal covers every get of every process, later ones included. An expiry is checked like a removal,
 // except that the value may still be served as a stale one.
 
-import { ageOfOwned } from '../../../src/group/gets/locate.js'
-import { AllBars } from './bars.js'
-import { hasOnlyFrozen, longestBesideFrozen } from './coverage.js'
-import { Coverage } from './coverage.js'
-import { LoadChecker } from './load-checker.js'
-import { INJECTED } from './origin.js'
-import { WriteRules } from './write-rules.js'
-import type { Versioned } from './origin.js'
-import type { Change, Get } from './operations.js'
-import type { LoadCheckerInit } from './load-checker.js'
-import type { SimNode } from './sim-node.js'
-import type { SimNetwork } from './sim-network.js'
-import type { Trace } from './trace.js'
+import { ageOfOwned } from '../../../src/group/gets/locate.ts'
+import { AllBars } from './bars.ts'
+import { hasOnlyFrozen, longestBesideFrozen } from './coverage.ts'
+import { Coverage } from './coverage.ts'
+import { LoadChecker } from './load-checker.ts'
+import { INJECTED } from './origin.ts'
+import { WriteRules } from './write-rules.ts'
+import type { Versioned } from './origin.ts'
+import type { Change, Get } from './operations.ts'
+import type { LoadCheckerInit } from './load-checker.ts'
+import type { SimNode } from './sim-node.ts'
+import type { SimNetwork } from './sim-network.ts'
+import type { Trace } from './trace.ts'
 
 /** Virtual milliseconds within which a caller has its answer: owner and successor silent, then the loader. */
 const LONGEST_GET = 60_000

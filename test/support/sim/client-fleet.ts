@@ -1,13 +1,13 @@
 // Two stores and their clients, on a network without faults. Every other client has an open port.
 
-import { TIMINGS } from '../../../src/membership/timings.js'
-import { seeded } from '../seeds.js'
-import { idOf } from './ids.js'
-import { Scheduler } from './sim-clock.js'
-import { SimNetwork } from './sim-network.js'
-import { SimNode } from './sim-node.js'
-import { Trace } from './trace.js'
-import type { SimNodeInit } from './sim-node.js'
+import { TIMINGS } from '../../../src/membership/timings.ts'
+import { seeded } from '../seeds.ts'
+import { idOf } from './ids.ts'
+import { Scheduler } from './sim-clock.ts'
+import { SimNetwork } from './sim-network.ts'
+import { SimNode } from './sim-node.ts'
+import { Trace } from './trace.ts'
+import type { SimNodeInit } from './sim-node.ts'
 
 const STORE_IDS = [idOf(0), idOf(1)]
 /** Milliseconds after which all members have met. */

@@ -1,11 +1,11 @@
 // Counts the messages of the clients in a simulated fleet.
 
-import { Membership } from '../../../src/membership/membership.js'
-import { BAR, FIRST_BAR, type BarRequest } from '../../../src/rpc/messages/invalidation.js'
-import { Peer } from '../../../src/rpc/peer.js'
-import { all, patch } from '../patch.js'
-import { ConnectionEnd } from './sim-connection.js'
-import type { ClientFleet } from './client-fleet.js'
+import { Membership } from '../../../src/membership/membership.ts'
+import { BAR, FIRST_BAR, type BarRequest } from '../../../src/rpc/messages/invalidation.ts'
+import { Peer } from '../../../src/rpc/peer.ts'
+import { all, patch } from '../patch.ts'
+import { ConnectionEnd } from './sim-connection.ts'
+import type { ClientFleet } from './client-fleet.ts'
 
 /** `items` are the member records, and the names of members, that clients have received. */
 export interface Traffic { packets: number, items: number, betweenClients: number, ledByClients: number }

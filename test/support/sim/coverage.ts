@@ -1,10 +1,10 @@
 // Whom a removal covers: those of whom the remover may expect that they do not answer with what was removed.
 
-import { DEFAULT_RPC_TIMEOUT } from '../../../src/util/constants.js'
-import { LEASE, MAX_STANDSTILL } from '../../../src/util/time-windows.js'
-import type { Change } from './operations.js'
-import type { SimNetwork } from './sim-network.js'
-import type { SimNode } from './sim-node.js'
+import { DEFAULT_RPC_TIMEOUT } from '../../../src/util/constants.ts'
+import { LEASE, MAX_STANDSTILL } from '../../../src/util/time-windows.ts'
+import type { Change } from './operations.ts'
+import type { SimNetwork } from './sim-network.ts'
+import type { SimNode } from './sim-node.ts'
 
 /** Who stood still for so long asks what it missed. */
 const STANDSTILL = 2_000

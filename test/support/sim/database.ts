@@ -1,9 +1,9 @@
 // The source of values in scripted scenarios: a version for each key, and loads that a script can hold.
 
-import { pause } from '../../../src/util/clock.js'
-import type { LoadContext, ManyContext } from '../../../src/base/types/group.js'
-import type { Versioned } from './origin.js'
-import type { SimNode } from './sim-node.js'
+import { pause } from '../../../src/util/clock.ts'
+import type { LoadContext, ManyContext } from '../../../src/base/types/group.ts'
+import type { Versioned } from './origin.ts'
+import type { SimNode } from './sim-node.ts'
 
 /** The tag of every loaded value. */
 export const TAG = 'tag'

@@ -1,11 +1,11 @@
 // What befalls a cluster.
 
-import type { Checker } from './checker.js'
-import type { FaultKind, Plan } from './plan.js'
-import type { SimMachine } from './sim-machine.js'
-import type { SimNetwork } from './sim-network.js'
-import type { SimNode, WakeOrder } from './sim-node.js'
-import type { Trace } from './trace.js'
+import type { Checker } from './checker.ts'
+import type { FaultKind, Plan } from './plan.ts'
+import type { SimMachine } from './sim-machine.ts'
+import type { SimNetwork } from './sim-network.ts'
+import type { SimNode, WakeOrder } from './sim-node.ts'
+import type { Trace } from './trace.ts'
 
 export interface FaultsInit {
   plan: Plan

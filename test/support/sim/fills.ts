@@ -4,18 +4,18 @@
 // No read may be outdated. With at most one fault, no set may be lost either, also if its caller has a deadline. At
 // each fill, no other process may be able to serve the key.
 
-import { TIMINGS } from '../../../src/membership/timings.js'
-import { pause } from '../../../src/util/clock.js'
-import { FILL_DELAY, INVALIDATION_TIMEOUT, LEASE, MAX_STANDSTILL } from '../../../src/util/time-windows.js'
-import { seeded } from '../seeds.js'
-import { History, type Fault, type Period } from './history.js'
-import { IDS } from './ids.js'
-import { Scheduler } from './sim-clock.js'
-import { SimNetwork } from './sim-network.js'
-import { SimNode } from './sim-node.js'
-import { Trace } from './trace.js'
-import type { Versioned } from './origin.js'
-import type { Outcome } from './simulate.js'
+import { TIMINGS } from '../../../src/membership/timings.ts'
+import { pause } from '../../../src/util/clock.ts'
+import { FILL_DELAY, INVALIDATION_TIMEOUT, LEASE, MAX_STANDSTILL } from '../../../src/util/time-windows.ts'
+import { seeded } from '../seeds.ts'
+import { History, type Fault, type Period } from './history.ts'
+import { IDS } from './ids.ts'
+import { Scheduler } from './sim-clock.ts'
+import { SimNetwork } from './sim-network.ts'
+import { SimNode } from './sim-node.ts'
+import { Trace } from './trace.ts'
+import type { Versioned } from './origin.ts'
+import type { Outcome } from './simulate.ts'
 
 const KEYS = Array.from({ length: 32 }, (_, i) => `k${i}`)
 /** Keys that are set before each episode, and not written during it. */

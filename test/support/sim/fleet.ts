@@ -1,17 +1,17 @@
 // A service on shared cores: its processes read tagged rows and write some, at random times, while a test changes the
 // fleet or takes its CPU time away. Each read is checked against the writes that had resolved before it.
 
-import { TIMINGS } from '../../../src/membership/timings.js'
-import { pause } from '../../../src/util/clock.js'
-import { seeded } from '../seeds.js'
-import { idOf } from './ids.js'
-import { Scheduler } from './sim-clock.js'
-import { Cores } from './sim-cpu.js'
-import { SimNetwork } from './sim-network.js'
-import { SimNode } from './sim-node.js'
-import { Trace } from './trace.js'
-import type { LoadContext } from '../../../src/base/types/group.js'
-import type { Versioned } from './origin.js'
+import { TIMINGS } from '../../../src/membership/timings.ts'
+import { pause } from '../../../src/util/clock.ts'
+import { seeded } from '../seeds.ts'
+import { idOf } from './ids.ts'
+import { Scheduler } from './sim-clock.ts'
+import { Cores } from './sim-cpu.ts'
+import { SimNetwork } from './sim-network.ts'
+import { SimNode } from './sim-node.ts'
+import { Trace } from './trace.ts'
+import type { LoadContext } from '../../../src/base/types/group.ts'
+import type { Versioned } from './origin.ts'
 
 /** Calls per second in the whole fleet. */
 const RATES = { read: 50, write: 20 }

@@ -1,7 +1,7 @@
 // The writes of a run on a network that loses nothing, and the checks that follow from their order in real time.
 
-import type { Versioned } from './origin.js'
-import type { SimNode } from './sim-node.js'
+import type { Versioned } from './origin.ts'
+import type { SimNode } from './sim-node.ts'
 
 /** A time during which something happened. `end` is Infinity until it has ended, and forever if a write has failed. */
 export interface Period { readonly begin: number, end: number }

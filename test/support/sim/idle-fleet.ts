@@ -1,14 +1,14 @@
 // One or two stores, a busy client, and clients with `hot: false` that are frozen most of the time, as serverless
 // functions are. The stores meet with one fault at a time, and the idle clients must never be a second one.
 
-import { TIMINGS } from '../../../src/membership/timings.js'
-import { seeded } from '../seeds.js'
-import { Database } from './database.js'
-import { idOf } from './ids.js'
-import { Scheduler } from './sim-clock.js'
-import { SimNetwork } from './sim-network.js'
-import { SimNode, type WakeOrder } from './sim-node.js'
-import { Trace } from './trace.js'
+import { TIMINGS } from '../../../src/membership/timings.ts'
+import { seeded } from '../seeds.ts'
+import { Database } from './database.ts'
+import { idOf } from './ids.ts'
+import { Scheduler } from './sim-clock.ts'
+import { SimNetwork } from './sim-network.ts'
+import { SimNode, type WakeOrder } from './sim-node.ts'
+import { Trace } from './trace.ts'
 
 export type StoreFault = 'pause' | 'deploy' | 'kill'
 

@@ -1,7 +1,7 @@
 // Asserts that a healthy cluster runs one load of a key at a time, and none whose callers have all aborted.
 
-import { raise } from './bars.js'
-import type { Load, Origin } from './origin.js'
+import { raise } from './bars.ts'
+import type { Load, Origin } from './origin.ts'
 
 /** Within which a load is told that nobody waits for it any more. */
 const LONGEST_UNWANTED = 3_000

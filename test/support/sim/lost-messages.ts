@@ -1,11 +1,11 @@
 // Loses chosen messages between members.
 
-import { ConnectionLostError } from '../../../src/base/errors.js'
-import { MemberStates } from '../../../src/membership/member-states.js'
-import { RELEASE, SETTLE } from '../../../src/rpc/messages/read.js'
-import { patch } from '../patch.js'
-import type { Handler } from '../../../src/rpc/answering/answerers.js'
-import type { SimNode } from './sim-node.js'
+import { ConnectionLostError } from '../../../src/base/errors.ts'
+import { MemberStates } from '../../../src/membership/member-states.ts'
+import { RELEASE, SETTLE } from '../../../src/rpc/messages/read.ts'
+import { patch } from '../patch.ts'
+import type { Handler } from '../../../src/rpc/answering/answerers.ts'
+import type { SimNode } from './sim-node.ts'
 
 /** How many messages of each kind are still to be lost. */
 export interface ClaimLosses {

@@ -1,6 +1,6 @@
 // What callers have asked for and wait for.
 
-import type { SimNode } from './sim-node.js'
+import type { SimNode } from './sim-node.ts'
 
 export interface Get {
   node: SimNode

@@ -1,9 +1,9 @@
 // Where values come from: a version per key, and a record of who read it when.
 
 import { setMaxListeners } from 'node:events'
-import type { LoadContext, Many, ManyContext } from '../../../src/base/types/group.js'
-import type { SimNode } from './sim-node.js'
-import type { Trace } from './trace.js'
+import type { LoadContext, Many, ManyContext } from '../../../src/base/types/group.ts'
+import type { SimNode } from './sim-node.ts'
+import type { Trace } from './trace.ts'
 
 /** A cached value, which tells where it is from. */
 export interface Versioned {

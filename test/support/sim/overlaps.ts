@@ -2,22 +2,22 @@
 // values must be kept as well as removed; history.ts has the checks. A loss never ends a run, so that all its reads are
 // checked for staleness.
 
-import { TIMINGS } from '../../../src/membership/timings.js'
-import { EVERY_GROUP, concerns } from '../../../src/base/removal.js'
-import { pause } from '../../../src/util/clock.js'
-import { MAX_LOGGED_REMOVALS } from '../../../src/util/constants.js'
-import { seeded } from '../seeds.js'
-import { History, type Fault, type Loss, type Write } from './history.js'
-import { IDS } from './ids.js'
-import { tagOf, type SimLoadContext, type Versioned } from './origin.js'
-import { PAGE_GROUPS, Pages } from './pages.js'
-import { Scheduler } from './sim-clock.js'
-import { SimNetwork } from './sim-network.js'
-import { SimNode } from './sim-node.js'
-import { Trace } from './trace.js'
-import type { Group } from '../../../src/base/types/group.js'
-import type { CacheGroup } from '../../../src/group/cache-group.js'
-import type { Outcome } from './simulate.js'
+import { TIMINGS } from '../../../src/membership/timings.ts'
+import { EVERY_GROUP, concerns } from '../../../src/base/removal.ts'
+import { pause } from '../../../src/util/clock.ts'
+import { MAX_LOGGED_REMOVALS } from '../../../src/util/constants.ts'
+import { seeded } from '../seeds.ts'
+import { History, type Fault, type Loss, type Write } from './history.ts'
+import { IDS } from './ids.ts'
+import { tagOf, type SimLoadContext, type Versioned } from './origin.ts'
+import { PAGE_GROUPS, Pages } from './pages.ts'
+import { Scheduler } from './sim-clock.ts'
+import { SimNetwork } from './sim-network.ts'
+import { SimNode } from './sim-node.ts'
+import { Trace } from './trace.ts'
+import type { Group } from '../../../src/base/types/group.ts'
+import type { CacheGroup } from '../../../src/group/cache-group.ts'
+import type { Outcome } from './simulate.ts'
 
 const KEYS = Array.from({ length: 12 }, (_, i) => `k${i}`)
 /** The group 'g' has a loader, and 'sessions' has none. */

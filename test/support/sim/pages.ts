@@ -3,13 +3,13 @@
 // start later have another release of the row. A value is the version and the release of the row that it was built
 // from.
 
-import { EVERY_GROUP } from '../../../src/base/removal.js'
-import { pause } from '../../../src/util/clock.js'
-import type { GroupOptions } from '../../../src/base/types/group.js'
-import type { Versioned } from './origin.js'
-import type { SimNetwork } from './sim-network.js'
-import type { SimNode } from './sim-node.js'
-import type { Trace } from './trace.js'
+import { EVERY_GROUP } from '../../../src/base/removal.ts'
+import { pause } from '../../../src/util/clock.ts'
+import type { GroupOptions } from '../../../src/base/types/group.ts'
+import type { Versioned } from './origin.ts'
+import type { SimNetwork } from './sim-network.ts'
+import type { SimNode } from './sim-node.ts'
+import type { Trace } from './trace.ts'
 
 const LEVELS = ['rows', 'lists', 'pages']
 /** The keys of each level. Most rows are cached, and most pages are not. */

@@ -1,9 +1,9 @@
 // What a run is like: everything that is decided before it begins, by its seed.
 
-import type { GroupOptions } from '../../../src/base/types/group.js'
-import type { Versioned } from './origin.js'
-import type { Place } from './sim-node.js'
-import type { Weather } from './sim-network.js'
+import type { GroupOptions } from '../../../src/base/types/group.ts'
+import type { Versioned } from './origin.ts'
+import type { Place } from './sim-node.ts'
+import type { Weather } from './sim-network.ts'
 
 export type FaultKind =
   'freeze' | 'partition' | 'split' | 'one way' | 'break' | 'crash' | 'join' | 'leave' | 'restart' | 'outage'

@@ -1,8 +1,8 @@
 // Counts the requests that all simulated members put on their streams.
 
-import * as messages from '../../../src/rpc/messages/invalidation.js'
-import { Requester } from '../../../src/rpc/asking/requester.js'
-import { patch } from '../patch.js'
+import * as messages from '../../../src/rpc/messages/invalidation.ts'
+import { Requester } from '../../../src/rpc/asking/requester.ts'
+import { patch } from '../patch.ts'
 
 /** A member catches up once after a freeze, however many writes it has missed. */
 const OF_REMOVALS = new Set<unknown>(Object.values(messages).filter(kind => kind !== messages.CATCH_UP))

@@ -1,22 +1,22 @@
 // The vocabulary of scripted scenarios: what callers, operators and networks do to a few simulated members.
 // A script is ordinary async code. Virtual time passes whenever it awaits something.
 
-import { TIMINGS } from '../../../src/membership/timings.js'
-import { PendingGet } from '../../../src/rpc/asking/pending-get.js'
-import { seeded } from '../seeds.js'
-import { rejection } from '../thrown.js'
-import { Database, TAG } from './database.js'
-import { idOf } from './ids.js'
-import { EVERY_GROUP } from '../../../src/base/removal.js'
-import { Scheduler } from './sim-clock.js'
-import { SimMachine } from './sim-machine.js'
-import { SimNetwork } from './sim-network.js'
-import { SimNode } from './sim-node.js'
-import { Trace } from './trace.js'
-import type { Group, GroupOptions } from '../../../src/base/types/group.js'
-import type { TimingPreset } from '../../../src/base/types/groupcache.js'
-import type { Versioned } from './origin.js'
-import type { Makers } from './plan.js'
+import { TIMINGS } from '../../../src/membership/timings.ts'
+import { PendingGet } from '../../../src/rpc/asking/pending-get.ts'
+import { seeded } from '../seeds.ts'
+import { rejection } from '../thrown.ts'
+import { Database, TAG } from './database.ts'
+import { idOf } from './ids.ts'
+import { EVERY_GROUP } from '../../../src/base/removal.ts'
+import { Scheduler } from './sim-clock.ts'
+import { SimMachine } from './sim-machine.ts'
+import { SimNetwork } from './sim-network.ts'
+import { SimNode } from './sim-node.ts'
+import { Trace } from './trace.ts'
+import type { Group, GroupOptions } from '../../../src/base/types/group.ts'
+import type { TimingPreset } from '../../../src/base/types/groupcache.ts'
+import type { Versioned } from './origin.ts'
+import type { Makers } from './plan.ts'
 
 /** Milliseconds for a few round trips and a load. No timeout or lease ends within this time. */
 export const MOMENT = 100

@@ -1,9 +1,9 @@
 // A connection between two processes. Each end has a state of its own: the other one hears of the end later.
 
-import { COSTS } from './sim-cpu.js'
-import type { SimNetwork } from './sim-network.js'
-import type { SimNode } from './sim-node.js'
-import type { SimStream } from './sim-stream.js'
+import { COSTS } from './sim-cpu.ts'
+import type { SimNetwork } from './sim-network.ts'
+import type { SimNode } from './sim-node.ts'
+import type { SimStream } from './sim-stream.ts'
 
 /** One direction of a stream. What was sent and has not arrived, in its order. */
 export interface Pipe {

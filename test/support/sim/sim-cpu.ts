@@ -1,7 +1,7 @@
 // CPU time in the simulation. A process does one thing at a time, each message costs it some, and processes that share
 // cores slow each other down. So a cluster that sends more than it can handle falls behind, as a real one does.
 
-import type { Scheduler } from './sim-clock.js'
+import type { Scheduler } from './sim-clock.ts'
 
 /** Milliseconds of CPU time, rounded from profiles of members on loopback. */
 export const COSTS = {

@@ -1,11 +1,11 @@
 // What outlives the processes of a simulated machine: the files in a folder, and two clocks, of which one may be set
 // and the other restarts with the machine.
 
-import { pause } from '../../../src/util/clock.js'
-import { MemoryStorage } from '../memory-storage.js'
-import type { Moment } from '../../../src/transfer/folder/runs.js'
-import type { Storage } from '../../../src/transfer/folder/sealed-file.js'
-import type { SimClock } from './sim-clock.js'
+import { pause } from '../../../src/util/clock.ts'
+import { MemoryStorage } from '../memory-storage.ts'
+import type { Moment } from '../../../src/transfer/folder/runs.ts'
+import type { Storage } from '../../../src/transfer/folder/sealed-file.ts'
+import type { SimClock } from './sim-clock.ts'
 
 export class SimMachine {
   readonly #now: () => number

@@ -1,8 +1,8 @@
 // What is between processes: who can reach whom, how long it takes, and who listens.
 
-import { ConnectionEnd } from './sim-connection.js'
-import type { Scheduler } from './sim-clock.js'
-import type { SimNode } from './sim-node.js'
+import { ConnectionEnd } from './sim-connection.ts'
+import type { Scheduler } from './sim-clock.ts'
+import type { SimNode } from './sim-node.ts'
 
 /** The handshake, and everything else that has to be answered by a living process. */
 const CONNECT_TIMEOUT = 5_000

@@ -1,8 +1,8 @@
 // One end of a stream between two processes, as far as the RPC uses one: in order, with delay, held up
 // while the network between them is cut.
 
-import { COSTS } from './sim-cpu.js'
-import type { ConnectionEnd, Pipe } from './sim-connection.js'
+import { COSTS } from './sim-cpu.ts'
+import type { ConnectionEnd, Pipe } from './sim-connection.ts'
 import type { Stream } from '@libp2p/interface'
 
 type Listener = (event: { data: Uint8Array }) => void

@@ -1,13 +1,13 @@
 // The network as one process has it: connections and streams for requests, and the transport of the membership.
 
 import { peerIdFromString } from '@libp2p/peer-id'
-import { DialQueue } from '../../../src/rpc/connections/dial-queue.js'
-import { COSTS } from './sim-cpu.js'
-import { SimStream } from './sim-stream.js'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
-import type { MembershipTransport } from '../../../src/membership/context.js'
-import type { ConnectionEnd } from './sim-connection.js'
-import type { SimNode } from './sim-node.js'
+import { DialQueue } from '../../../src/rpc/connections/dial-queue.ts'
+import { COSTS } from './sim-cpu.ts'
+import { SimStream } from './sim-stream.ts'
+import type { MemberRecord } from '../../../src/membership/member-record.ts'
+import type { MembershipTransport } from '../../../src/membership/context.ts'
+import type { ConnectionEnd } from './sim-connection.ts'
+import type { SimNode } from './sim-node.ts'
 import type { PeerId, Stream, StreamHandler } from '@libp2p/interface'
 
 /** The same object for the same peer: parsing one takes longer than a whole request. */

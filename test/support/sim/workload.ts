@@ -1,15 +1,15 @@
 // What callers do: they read few keys at all nodes, and update the origin and say so.
 
-import { EVERY_GROUP } from '../../../src/base/removal.js'
-import { tagOf } from './origin.js'
-import { abortReason } from '../../../src/util/abort-signal.js'
-import type { Checker } from './checker.js'
-import type { Origin, Source, Versioned } from './origin.js'
-import type { Makers, Plan } from './plan.js'
-import type { SimNetwork } from './sim-network.js'
-import type { SimNode } from './sim-node.js'
-import type { GetOptions } from '../../../src/base/types/group.js'
-import type { Change, Get } from './operations.js'
+import { EVERY_GROUP } from '../../../src/base/removal.ts'
+import { tagOf } from './origin.ts'
+import { abortReason } from '../../../src/util/abort-signal.ts'
+import type { Checker } from './checker.ts'
+import type { Origin, Source, Versioned } from './origin.ts'
+import type { Makers, Plan } from './plan.ts'
+import type { SimNetwork } from './sim-network.ts'
+import type { SimNode } from './sim-node.ts'
+import type { GetOptions } from '../../../src/base/types/group.ts'
+import type { Change, Get } from './operations.ts'
 
 export interface WorkloadInit {
   plan: Plan

@@ -1,12 +1,12 @@
 // Asserts the first two rules of docs/coherence.md, which hold from the call of a write on, whether or not it resolves.
 // The third needs no check of its own: the value of a set counts as born when its call is over; see checker.ts.
 
-import { LEASE } from '../../../src/util/time-windows.js'
-import { FOUND_OUT_AFTER } from './coverage.js'
-import type { Change, Get } from './operations.js'
-import type { Source } from './origin.js'
-import type { SimNetwork } from './sim-network.js'
-import type { SimNode } from './sim-node.js'
+import { LEASE } from '../../../src/util/time-windows.ts'
+import { FOUND_OUT_AFTER } from './coverage.ts'
+import type { Change, Get } from './operations.ts'
+import type { Source } from './origin.ts'
+import type { SimNetwork } from './sim-network.ts'
+import type { SimNode } from './sim-node.ts'
 
 /** Milliseconds within which healthy members apply a removal, even if it first goes to a leader that is frozen. */
 const APPLIED_WITHIN = 2_000

@@ -1,8 +1,8 @@
 import { peerIdFromString } from '@libp2p/peer-id'
 import { expect } from 'chai'
-import { Admission } from '../../../src/cluster/admission.js'
-import { settled } from '../../support/fake-clock.js'
-import { A, B, C, record, rosterOf } from './view-fixture.js'
+import { Admission } from '../../../src/cluster/admission.ts'
+import { settled } from '../../support/fake-clock.ts'
+import { A, B, C, record, rosterOf } from './view-fixture.ts'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 

@@ -4,9 +4,9 @@ import { yamux } from '@libp2p/yamux'
 import { expect } from 'chai'
 import { TypedEventEmitter } from 'main-event'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { connectionGuard, type ConnectionGuard } from '../../../src/cluster/connection-guard.js'
-import { hangUp } from '../../../src/transport/patches/yamux.js'
-import { TimerWatch } from '../../support/timers.js'
+import { connectionGuard, type ConnectionGuard } from '../../../src/cluster/connection-guard.ts'
+import { hangUp } from '../../../src/transport/patches/yamux.ts'
+import { TimerWatch } from '../../support/timers.ts'
 import type { Connection, Libp2pEvents } from '@libp2p/interface'
 
 const PEER = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { thisMachine } from '../../../src/cluster/machine.js'
-import { readSystemFile } from '../../../src/util/system-file.js'
+import { thisMachine } from '../../../src/cluster/machine.ts'
+import { readSystemFile } from '../../../src/util/system-file.ts'
 
 describe('the name of a machine', () => {
   it('is the same for all processes that share a kernel, another one elsewhere, and does not reveal its id', () => {

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import { ManualMembership } from '../../../src/cluster/manual-membership.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { A, B, C, record, rosterOf } from './view-fixture.js'
+import { ManualMembership } from '../../../src/cluster/manual-membership.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { A, B, C, record, rosterOf } from './view-fixture.ts'
 
 describe('manual members', () => {
   it('are pinged every five seconds, until the node stops', async () => {

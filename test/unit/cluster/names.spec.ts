@@ -1,11 +1,11 @@
 import { expect } from 'chai'
-import { NameCheck } from '../../../src/cluster/name-check.js'
-import { FakeClock, settled } from '../../support/fake-clock.js'
-import { fakeLog } from '../../support/fake-log.js'
-import { A, B, C, record, viewOf } from './view-fixture.js'
+import { NameCheck } from '../../../src/cluster/name-check.ts'
+import { FakeClock, settled } from '../../support/fake-clock.ts'
+import { fakeLog } from '../../support/fake-log.ts'
+import { A, B, C, record, viewOf } from './view-fixture.ts'
 import { EventEmitter } from 'node:events'
-import type { View } from '../../../src/cluster/view.js'
-import type { NodeEvents } from '../../../src/cluster/node-context.js'
+import type { View } from '../../../src/cluster/view.ts'
+import type { NodeEvents } from '../../../src/cluster/node-context.ts'
 
 const KEYS = Array.from({ length: 100 }, (_, i) => `k${i}`)
 const ownersIn = (view: View): Set<string | undefined> => new Set(KEYS.map(key => view.owner(key)))

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import { multiaddr } from '@multiformats/multiaddr'
-import { OwnAddresses } from '../../../src/cluster/own-addresses.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { fakeLog } from '../../support/fake-log.js'
+import { OwnAddresses } from '../../../src/cluster/own-addresses.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { fakeLog } from '../../support/fake-log.ts'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 describe('the addresses of this node', () => {

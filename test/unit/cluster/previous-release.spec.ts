@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { PreviousRelease } from '../../../src/cluster/previous-release.js'
-import { OLDEST_VERSION, VERSION } from '../../../src/rpc/wire/versions.js'
-import type { CacheGroup } from '../../../src/group/cache-group.js'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
+import { PreviousRelease } from '../../../src/cluster/previous-release.ts'
+import { OLDEST_VERSION, VERSION } from '../../../src/rpc/wire/versions.ts'
+import type { CacheGroup } from '../../../src/group/cache-group.ts'
+import type { MemberRecord } from '../../../src/membership/member-record.ts'
 
 const OWNER: MemberRecord = { id: 'a', name: 'a', weight: 1, state: 'alive', incarnation: 0, since: 0, addresses: [] }
 

@@ -1,12 +1,12 @@
 import { expect } from 'chai'
-import { HandshakeRefusedError, NameTakenError } from '../../../src/base/errors.js'
-import { Search } from '../../../src/discovery/search.js'
-import { Readiness } from '../../../src/cluster/readiness.js'
+import { HandshakeRefusedError, NameTakenError } from '../../../src/base/errors.ts'
+import { Search } from '../../../src/discovery/search.ts'
+import { Readiness } from '../../../src/cluster/readiness.ts'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { FakeClock, settled } from '../../support/fake-clock.js'
-import { rejection } from '../../support/thrown.js'
-import { A } from './view-fixture.js'
-import type { NameCheck } from '../../../src/cluster/name-check.js'
+import { FakeClock, settled } from '../../support/fake-clock.ts'
+import { rejection } from '../../support/thrown.ts'
+import { A } from './view-fixture.ts'
+import type { NameCheck } from '../../../src/cluster/name-check.ts'
 
 /** A cluster that grows as a test says. */
 class Growing {

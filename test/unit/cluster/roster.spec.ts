@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { MAX_MEMBERS } from '../../../src/util/constants.js'
-import { A, B, C, record, rosterOf } from './view-fixture.js'
+import { MAX_MEMBERS } from '../../../src/util/constants.ts'
+import { A, B, C, record, rosterOf } from './view-fixture.ts'
 
 describe('the roster of a node', () => {
   it('includes the node itself, even if its `allow` list does not', () => {

@@ -1,9 +1,9 @@
 import { expect } from 'chai'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
-import { SharedAddresses } from '../../../src/cluster/shared-addresses.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { seeded } from '../../support/seeds.js'
+import { SharedAddresses } from '../../../src/cluster/shared-addresses.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { seeded } from '../../support/seeds.ts'
 
 const ADDRESS = multiaddr('/ip4/10.0.0.1/tcp/4001')
 const PEER = peerIdFromString('12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi')

@@ -1,10 +1,10 @@
 // Views of clusters with members of any names, for the specs beside this file.
 
-import { View } from '../../../src/cluster/view.js'
+import { View } from '../../../src/cluster/view.ts'
 import { EventEmitter } from 'node:events'
-import { Roster } from '../../../src/cluster/roster.js'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
-import type { NodeContext } from '../../../src/cluster/node-context.js'
+import { Roster } from '../../../src/cluster/roster.ts'
+import type { MemberRecord } from '../../../src/membership/member-record.ts'
+import type { NodeContext } from '../../../src/cluster/node-context.ts'
 
 /** Ids in their order, so that ties are known. */
 export const [A, B, C, D] = [

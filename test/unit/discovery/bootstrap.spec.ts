@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import { InvalidParametersError } from '@libp2p/interface'
-import { bootstrap } from '../../../src/discovery/bootstrap.js'
-import { FakeClock, settled } from '../../support/fake-clock.js'
-import { fakeContext } from '../../support/fake-context.js'
+import { bootstrap } from '../../../src/discovery/bootstrap.ts'
+import { FakeClock, settled } from '../../support/fake-clock.ts'
+import { fakeContext } from '../../support/fake-context.ts'
 
 const SEED = '/ip4/10.0.0.7/tcp/4001'
 

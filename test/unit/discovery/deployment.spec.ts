@@ -1,6 +1,6 @@
 import { peerIdFromString } from '@libp2p/peer-id'
 import { expect } from 'chai'
-import { Deployments, type DeploymentInit } from '../../../src/discovery/deployment.js'
+import { Deployments, type DeploymentInit } from '../../../src/discovery/deployment.ts'
 
 const id = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 const PRODUCTION = { env: { NODE_ENV: 'production' } }

@@ -1,10 +1,10 @@
 import { expect } from 'chai'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
-import { FoundPeers } from '../../../src/discovery/found-peers.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { fakeContext } from '../../support/fake-context.js'
-import type { FakeContext } from '../../support/fake-context.js'
+import { FoundPeers } from '../../../src/discovery/found-peers.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { fakeContext } from '../../support/fake-context.ts'
+import type { FakeContext } from '../../support/fake-context.ts'
 
 /** The context's own id sorts before this one, and after that. */
 const [HIGHER, LOWER] = [

@@ -1,14 +1,14 @@
 import { expect } from 'chai'
 import { InvalidParametersError } from '@libp2p/interface'
 import dnsPacket from 'dns-packet'
-import { host } from '../../../src/discovery/mdns.js'
-import { serviceTag } from '../../../src/discovery/multicast-source.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { fakeContext } from '../../support/fake-context.js'
-import { until } from '../../support/until.js'
-import { UnwiredSockets } from '../../support/unwired-sockets.js'
-import type { FakeContext } from '../../support/fake-context.js'
-import type { DiscoverySource } from '../../../src/index.js'
+import { host } from '../../../src/discovery/mdns.ts'
+import { serviceTag } from '../../../src/discovery/multicast-source.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { fakeContext } from '../../support/fake-context.ts'
+import { until } from '../../support/until.ts'
+import { UnwiredSockets } from '../../support/unwired-sockets.ts'
+import type { FakeContext } from '../../support/fake-context.ts'
+import type { DiscoverySource } from '../../../src/index.ts'
 
 function start (): { fake: FakeContext, clock: FakeClock, source: DiscoverySource } {
   const [fake, clock] = [fakeContext(() => { throw new Error('refused') }), new FakeClock()]

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { Isolation } from '../../../src/discovery/isolation.js'
-import { parseAddress } from '../../../src/transport/addresses.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { warningsOf } from '../../support/warnings.js'
+import { Isolation } from '../../../src/discovery/isolation.ts'
+import { parseAddress } from '../../../src/transport/addresses.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { warningsOf } from '../../support/warnings.ts'
 
 describe('the warning of a member that stays alone', () => {
   const causes: Array<[own: string, listed: string, refusal: Error | undefined, cause: string]> = [

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import { encode } from 'dns-packet'
-import { MAX_PACKET_PARTS } from '../../../src/util/constants.js'
-import { readPacket } from '../../../src/transport/patches/multicast-packets.js'
-import { endlessRecord, packetOf } from '../../support/multicast-packets.js'
+import { MAX_PACKET_PARTS } from '../../../src/util/constants.ts'
+import { readPacket } from '../../../src/transport/patches/multicast-packets.ts'
+import { endlessRecord, packetOf } from '../../support/multicast-packets.ts'
 import type { Answer } from 'dns-packet'
 
 const TAG = '_groupcache-0123456789abcdef._udp.local'

@@ -1,9 +1,9 @@
 import { expect } from 'chai'
 import { InvalidParametersError } from '@libp2p/interface'
-import { pull } from '../../../src/discovery/pull.js'
-import { FakeClock, settled } from '../../support/fake-clock.js'
-import { fakeContext } from '../../support/fake-context.js'
-import type { PullFunction } from '../../../src/discovery/pull.js'
+import { pull } from '../../../src/discovery/pull.ts'
+import { FakeClock, settled } from '../../support/fake-clock.ts'
+import { fakeContext } from '../../support/fake-context.ts'
+import type { PullFunction } from '../../../src/discovery/pull.ts'
 
 const SEED = '/ip4/10.0.0.7/tcp/4001'
 

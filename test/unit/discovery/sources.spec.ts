@@ -2,11 +2,11 @@
 
 import { expect } from 'chai'
 import { multiaddr } from '@multiformats/multiaddr'
-import { Sources } from '../../../src/discovery/sources.js'
-import { FakeClock, settled } from '../../support/fake-clock.js'
-import { fakeContext } from '../../support/fake-context.js'
-import type { FakeContext } from '../../support/fake-context.js'
-import type { Discovery, DiscoveryContext } from '../../../src/index.js'
+import { Sources } from '../../../src/discovery/sources.ts'
+import { FakeClock, settled } from '../../support/fake-clock.ts'
+import { fakeContext } from '../../support/fake-context.ts'
+import type { FakeContext } from '../../support/fake-context.ts'
+import type { Discovery, DiscoveryContext } from '../../../src/index.ts'
 import type { PeerId } from '@libp2p/interface'
 
 const [A, B, C] = ['/ip4/10.0.0.7/tcp/1', '/ip4/10.0.0.8/tcp/1', '/ip4/10.0.0.9/tcp/1'] as const

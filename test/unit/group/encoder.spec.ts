@@ -1,11 +1,11 @@
 // The cache holds exactly the encoded value, in memory that nobody writes to, and copies it only when it must.
 
 import { expect } from 'chai'
-import { bytes, builtIn, isFresh } from '../../../src/memory/codec/built-in.js'
-import { messagePack } from '../../../src/memory/codec/message-pack.js'
-import { Encoder } from '../../../src/group/encoder.js'
-import { groupSettings } from '../../../src/group/settings.js'
-import type { Codec } from '../../../src/index.js'
+import { bytes, builtIn, isFresh } from '../../../src/memory/codec/built-in.ts'
+import { messagePack } from '../../../src/memory/codec/message-pack.ts'
+import { Encoder } from '../../../src/group/encoder.ts'
+import { groupSettings } from '../../../src/group/settings.ts'
+import type { Codec } from '../../../src/index.ts'
 
 describe('what a codec encodes', () => {
   it('is not copied again if a built-in codec has allocated it', () => {

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { Flight, Flights, NOTHING, resultOf } from '../../../src/group/flights.js'
-import { Cancellation } from '../../../src/util/cancellation.js'
-import { rejection } from '../../support/thrown.js'
-import { Dependents } from '../../../src/invalidation/dependents.js'
+import { Flight, Flights, NOTHING, resultOf } from '../../../src/group/flights.ts'
+import { Cancellation } from '../../../src/util/cancellation.ts'
+import { rejection } from '../../support/thrown.ts'
+import { Dependents } from '../../../src/invalidation/dependents.ts'
 
 const NO_SOURCES = { dependents: new Dependents(), presumedSources: () => [] }
 

@@ -1,12 +1,12 @@
 // Failures that cannot be provoked through the public API must reach the callers, who would otherwise wait forever.
 
 import { expect } from 'chai'
-import { GroupMemory } from '../../../src/memory/group-memory.js'
-import { OverloadedError } from '../../../src/base/errors.js'
-import { GroupReader } from '../../../src/group/gets/group-reader.js'
-import { patch } from '../../support/patch.js'
-import { rejection } from '../../support/thrown.js'
-import { sharedCluster, useVirtualTime } from '../../support/virtual-cluster.js'
+import { GroupMemory } from '../../../src/memory/group-memory.ts'
+import { OverloadedError } from '../../../src/base/errors.ts'
+import { GroupReader } from '../../../src/group/gets/group-reader.ts'
+import { patch } from '../../support/patch.ts'
+import { rejection } from '../../support/thrown.ts'
+import { sharedCluster, useVirtualTime } from '../../support/virtual-cluster.ts'
 
 describe('a failure inside a group', () => {
   useVirtualTime()

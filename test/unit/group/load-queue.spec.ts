@@ -1,9 +1,9 @@
 // How the load queue handles more work than the loader can do.
 
 import { expect } from 'chai'
-import { MAX_LOAD_WAIT, OVERLOADED_WAIT } from '../../../src/util/constants.js'
-import { LoadQueue } from '../../../src/group/loads/load-queue.js'
-import { FakeClock, settled } from '../../support/fake-clock.js'
+import { MAX_LOAD_WAIT, OVERLOADED_WAIT } from '../../../src/util/constants.ts'
+import { LoadQueue } from '../../../src/group/loads/load-queue.ts'
+import { FakeClock, settled } from '../../support/fake-clock.ts'
 
 /** A queue of loads that take their time, and what came of each. */
 class Line {

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { Round } from '../../../src/group/round.js'
-import { systemClock } from '../../../src/util/clock.js'
+import { Round } from '../../../src/group/round.ts'
+import { systemClock } from '../../../src/util/clock.ts'
 
 describe('time slicing of the event loop', () => {
   it('defers work to the next turn after 10 ms, and starts a measurement at most every 5 ms', async () => {

@@ -1,12 +1,12 @@
 import { expect } from 'chai'
-import { CatchUp } from '../../../src/invalidation/catch-up/catch-up.js'
-import { CATCH_UP_TIMEOUT, LEASE, MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../../../src/util/time-windows.js'
-import { settled } from '../../support/fake-clock.js'
-import { rejection } from '../../support/thrown.js'
-import { announced, FakeGroup, keys, textOf } from './fake-network.js'
-import { fixture } from './fixture.js'
-import type { Fixture } from './fixture.js'
-import type { Announced } from '../../../src/base/removal.js'
+import { CatchUp } from '../../../src/invalidation/catch-up/catch-up.ts'
+import { CATCH_UP_TIMEOUT, LEASE, MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../../../src/util/time-windows.ts'
+import { settled } from '../../support/fake-clock.ts'
+import { rejection } from '../../support/thrown.ts'
+import { announced, FakeGroup, keys, textOf } from './fake-network.ts'
+import { fixture } from './fixture.ts'
+import type { Fixture } from './fixture.ts'
+import type { Announced } from '../../../src/base/removal.ts'
 
 function start (): Pick<Fixture, 'clock' | 'network' | 'catchUp'> & {
   groups: { g: FakeGroup, other: FakeGroup }

@@ -1,14 +1,14 @@
 // What a process asks of the others that was frozen, and perhaps declared dead by them meanwhile.
 
 import { expect } from 'chai'
-import type { Coherence } from '../../../src/invalidation/coherence.js'
-import { RETRY } from '../../../src/util/patience.js'
-import { CATCH_UP_TIMEOUT, LEASE, MAX_STANDSTILL, REJOIN_TIME } from '../../../src/util/time-windows.js'
-import type { FakeClock } from '../../support/fake-clock.js'
-import { rejection } from '../../support/thrown.js'
-import { announced, keys } from './fake-network.js'
-import { fixture } from './fixture.js'
-import type { FakeNetwork } from './fake-network.js'
+import type { Coherence } from '../../../src/invalidation/coherence.ts'
+import { RETRY } from '../../../src/util/patience.ts'
+import { CATCH_UP_TIMEOUT, LEASE, MAX_STANDSTILL, REJOIN_TIME } from '../../../src/util/time-windows.ts'
+import type { FakeClock } from '../../support/fake-clock.ts'
+import { rejection } from '../../support/thrown.ts'
+import { announced, keys } from './fake-network.ts'
+import { fixture } from './fixture.ts'
+import type { FakeNetwork } from './fake-network.ts'
 
 const FROZEN = 10_000
 

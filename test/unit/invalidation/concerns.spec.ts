@@ -3,22 +3,22 @@
 import { expect } from 'chai'
 import {
   anyKeyDependency, familyDependency, groupDependency, groupId, keyDependency, kindOf
-} from '../../../src/base/dependencies.js'
+} from '../../../src/base/dependencies.ts'
 import {
   EVERY_GROUP, concerns, sourcesOf, type Announced, type Removal, type ValueName
-} from '../../../src/base/removal.js'
-import { Flight, Flights } from '../../../src/group/flights.js'
-import { Bars } from '../../../src/invalidation/broadcast/bars.js'
-import { Dependents } from '../../../src/invalidation/dependents.js'
-import { RemovalLog } from '../../../src/invalidation/removal-log.js'
-import { OpenWrites } from '../../../src/invalidation/writes/open-writes.js'
-import { indexOf, subjectsOfValue } from '../../../src/invalidation/writes/subjects.js'
-import { Removed, type EndedRun } from '../../../src/transfer/folder/runs.js'
-import { ANY_TAG } from '../../../src/util/reserved-tags.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { SEED, seeded } from '../../support/seeds.js'
-import { content, start } from '../memory/memory-fixture.js'
-import type { Ports } from '../../../src/invalidation/ports.js'
+} from '../../../src/base/removal.ts'
+import { Flight, Flights } from '../../../src/group/flights.ts'
+import { Bars } from '../../../src/invalidation/broadcast/bars.ts'
+import { Dependents } from '../../../src/invalidation/dependents.ts'
+import { RemovalLog } from '../../../src/invalidation/removal-log.ts'
+import { OpenWrites } from '../../../src/invalidation/writes/open-writes.ts'
+import { indexOf, subjectsOfValue } from '../../../src/invalidation/writes/subjects.ts'
+import { Removed, type EndedRun } from '../../../src/transfer/folder/runs.ts'
+import { ANY_TAG } from '../../../src/util/reserved-tags.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { SEED, seeded } from '../../support/seeds.ts'
+import { content, start } from '../memory/memory-fixture.ts'
+import type { Ports } from '../../../src/invalidation/ports.ts'
 
 const ROUNDS = 1_000
 /** Groups, keys and tags have the same names, which no index may confuse. */

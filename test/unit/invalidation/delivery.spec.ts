@@ -1,12 +1,12 @@
 import { expect } from 'chai'
-import { hash32 } from '../../../src/ring/hash-ring.js'
-import { Lease } from '../../../src/memory/lease.js'
-import { STALL_TIME } from '../../../src/util/patience.js'
-import { LEASE, MAX_STANDSTILL } from '../../../src/util/time-windows.js'
-import { settled } from '../../support/fake-clock.js'
-import { keys, watch } from './fake-network.js'
-import { fixture } from './fixture.js'
-import type { Fixture } from './fixture.js'
+import { hash32 } from '../../../src/ring/hash-ring.ts'
+import { Lease } from '../../../src/memory/lease.ts'
+import { STALL_TIME } from '../../../src/util/patience.ts'
+import { LEASE, MAX_STANDSTILL } from '../../../src/util/time-windows.ts'
+import { settled } from '../../support/fake-clock.ts'
+import { keys, watch } from './fake-network.ts'
+import { fixture } from './fixture.ts'
+import type { Fixture } from './fixture.ts'
 
 /** `notify` broadcasts a removal, and resolves with the other members that have acknowledged it. */
 function start (...ring: string[]): Fixture & { notify: () => Promise<string[]> } {

@@ -1,13 +1,13 @@
 // A cluster as the rules of coherence see it, whose answers a test gives.
 
 import { peerIdFromString } from '@libp2p/peer-id'
-import type { Lease } from '../../../src/memory/lease.js'
-import type { ClusterView, InvalidatedGroup } from '../../../src/invalidation/ports.js'
-import type { Network } from '../../../src/rpc/network.js'
-import type { Peer } from '../../../src/rpc/peer.js'
-import type { BarRequest, Setting } from '../../../src/rpc/messages/invalidation.js'
-import type { Message } from '../../../src/rpc/messages/message.js'
-import type { Announced, Removal, NewValue } from '../../../src/base/removal.js'
+import type { Lease } from '../../../src/memory/lease.ts'
+import type { ClusterView, InvalidatedGroup } from '../../../src/invalidation/ports.ts'
+import type { Network } from '../../../src/rpc/network.ts'
+import type { Peer } from '../../../src/rpc/peer.ts'
+import type { BarRequest, Setting } from '../../../src/rpc/messages/invalidation.ts'
+import type { Message } from '../../../src/rpc/messages/message.ts'
+import type { Announced, Removal, NewValue } from '../../../src/base/removal.ts'
 
 export const PEER_ID = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 

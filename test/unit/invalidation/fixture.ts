@@ -1,14 +1,14 @@
 // The removal protocol of one node, on a fake network.
 
-import { AwakeClock } from '../../../src/util/awake-clock.js'
-import { Coherence } from '../../../src/invalidation/coherence.js'
-import { Answerers } from '../../../src/rpc/answering/answerers.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { fakeLog } from '../../support/fake-log.js'
-import { seeded } from '../../support/seeds.js'
-import { FakeGroup, FakeNetwork } from './fake-network.js'
-import type { Ports } from '../../../src/invalidation/ports.js'
-import type { Message } from '../../../src/rpc/messages/message.js'
+import { AwakeClock } from '../../../src/util/awake-clock.ts'
+import { Coherence } from '../../../src/invalidation/coherence.ts'
+import { Answerers } from '../../../src/rpc/answering/answerers.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { fakeLog } from '../../support/fake-log.ts'
+import { seeded } from '../../support/seeds.ts'
+import { FakeGroup, FakeNetwork } from './fake-network.ts'
+import type { Ports } from '../../../src/invalidation/ports.ts'
+import type { Message } from '../../../src/rpc/messages/message.ts'
 
 export interface Fixture extends Pick<Coherence, 'removalLog' | 'broadcaster' | 'catchUp' | 'writer'> {
   clock: FakeClock

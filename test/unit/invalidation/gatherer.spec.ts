@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import { gatheringWhileOpen } from '../../../src/invalidation/broadcast/gatherer.js'
-import { systemClock, untilNextRound } from '../../../src/util/clock.js'
-import type { Announced } from '../../../src/base/removal.js'
+import { gatheringWhileOpen } from '../../../src/invalidation/broadcast/gatherer.ts'
+import { systemClock, untilNextRound } from '../../../src/util/clock.ts'
+import type { Announced } from '../../../src/base/removal.ts'
 
 describe('gatheringWhileOpen', () => {
   it('submits the first write in its tick, and merges the later ones of a round without waiting for it', async () => {

@@ -1,8 +1,8 @@
 // Transcripts of the broadcast's state machine. A line with `>` is an input, and the lines below it are its effects.
 
 import { expect } from 'chai'
-import { Machine, type Answer, type BarRound } from '../../../src/invalidation/broadcast/machine.js'
-import { hash32 } from '../../../src/ring/hash-ring.js'
+import { Machine, type Answer, type BarRound } from '../../../src/invalidation/broadcast/machine.ts'
+import { hash32 } from '../../../src/ring/hash-ring.ts'
 
 const NAMES = ['me', 'a', 'b', 'c', 'client', 'dead']
 const namesOf = (hashes: readonly number[]): string => NAMES.filter(name => hashes.includes(hash32(name))).join()

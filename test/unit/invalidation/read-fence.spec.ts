@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { ReadFence } from '../../../src/invalidation/catch-up/read-fence.js'
-import { CATCH_UP_TIMEOUT, MAX_STANDSTILL } from '../../../src/util/time-windows.js'
-import { FakeClock, settled } from '../../support/fake-clock.js'
-import type { Clock, Timer } from '../../../src/util/clock.js'
+import { ReadFence } from '../../../src/invalidation/catch-up/read-fence.ts'
+import { CATCH_UP_TIMEOUT, MAX_STANDSTILL } from '../../../src/util/time-windows.ts'
+import { FakeClock, settled } from '../../support/fake-clock.ts'
+import type { Clock, Timer } from '../../../src/util/clock.ts'
 
 /** A clock whose timers are late when the process stands still. */
 class LateClock implements Clock {

@@ -1,10 +1,10 @@
 import { expect } from 'chai'
-import { RemovalLog } from '../../../src/invalidation/removal-log.js'
-import { MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS } from '../../../src/util/constants.js'
-import { MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../../../src/util/time-windows.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { announced, keys, textOf } from './fake-network.js'
-import type { Removal } from '../../../src/base/removal.js'
+import { RemovalLog } from '../../../src/invalidation/removal-log.ts'
+import { MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS } from '../../../src/util/constants.ts'
+import { MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../../../src/util/time-windows.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { announced, keys, textOf } from './fake-network.ts'
+import type { Removal } from '../../../src/base/removal.ts'
 
 function start (): { clock: FakeClock, log: RemovalLog, missed: (elapsed: number) => string[] | 'all' } {
   const clock = new FakeClock()

@@ -1,14 +1,14 @@
 // Whose streams end because they are notified of no removals, or did not acknowledge one.
 
 import { expect } from 'chai'
-import { View } from '../../../src/cluster/view.js'
-import { Applier } from '../../../src/invalidation/applier.js'
-import { Dependents } from '../../../src/invalidation/dependents.js'
-import { RemovalLog } from '../../../src/invalidation/removal-log.js'
-import { LEASE } from '../../../src/util/time-windows.js'
-import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
-import { PING } from '../../../src/rpc/messages/cluster.js'
-import type { RpcPair } from '../../support/rpc-pair.js'
+import { View } from '../../../src/cluster/view.ts'
+import { Applier } from '../../../src/invalidation/applier.ts'
+import { Dependents } from '../../../src/invalidation/dependents.ts'
+import { RemovalLog } from '../../../src/invalidation/removal-log.ts'
+import { LEASE } from '../../../src/util/time-windows.ts'
+import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.ts'
+import { PING } from '../../../src/rpc/messages/cluster.ts'
+import type { RpcPair } from '../../support/rpc-pair.ts'
 
 const far = FAR.toString()
 

@@ -1,13 +1,13 @@
 import { expect } from 'chai'
-import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError } from '../../../src/base/errors.js'
-import { STORE, SUBMIT } from '../../../src/rpc/messages/invalidation.js'
-import { LargePacketsLostError } from '../../../src/rpc/peer.js'
-import { MAX_BATCH_KEYS, MAX_KEY_BYTES } from '../../../src/util/constants.js'
-import { INVALIDATION_TIMEOUT, LEASE } from '../../../src/util/time-windows.js'
-import { rejection } from '../../support/thrown.js'
-import { PEER_ID, keys, watch } from './fake-network.js'
-import { fixture } from './fixture.js'
-import type { NewValue, Removal } from '../../../src/base/removal.js'
+import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError } from '../../../src/base/errors.ts'
+import { STORE, SUBMIT } from '../../../src/rpc/messages/invalidation.ts'
+import { LargePacketsLostError } from '../../../src/rpc/peer.ts'
+import { MAX_BATCH_KEYS, MAX_KEY_BYTES } from '../../../src/util/constants.ts'
+import { INVALIDATION_TIMEOUT, LEASE } from '../../../src/util/time-windows.ts'
+import { rejection } from '../../support/thrown.ts'
+import { PEER_ID, keys, watch } from './fake-network.ts'
+import { fixture } from './fixture.ts'
+import type { NewValue, Removal } from '../../../src/base/removal.ts'
 
 const newValue: NewValue = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: ['t'], format: '' }
 const fail = async (): Promise<never> => { throw new Error('no stream') }

@@ -1,9 +1,9 @@
 import { expect } from 'chai'
-import { MAX_CANDIDATES, Candidates } from '../../../src/membership/candidates.js'
-import { contextOf } from '../../support/membership-context.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { alive } from '../../support/records.js'
-import { seeded } from '../../support/seeds.js'
+import { MAX_CANDIDATES, Candidates } from '../../../src/membership/candidates.ts'
+import { contextOf } from '../../support/membership-context.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { alive } from '../../support/records.ts'
+import { seeded } from '../../support/seeds.ts'
 
 /** @param outcome - how each dial ends */
 function start (outcome: 'connected' | 'refused'): { clock: FakeClock, candidates: Candidates, calls: string[] } {

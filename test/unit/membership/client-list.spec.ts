@@ -1,10 +1,10 @@
 import { expect } from 'chai'
-import { ClientList } from '../../../src/membership/client-list.js'
-import { MemberTable } from '../../../src/membership/member-table.js'
-import { contextOf } from '../../support/membership-context.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { alive } from '../../support/records.js'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
+import { ClientList } from '../../../src/membership/client-list.ts'
+import { MemberTable } from '../../../src/membership/member-table.ts'
+import { contextOf } from '../../support/membership-context.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { alive } from '../../support/records.ts'
+import type { MemberRecord } from '../../../src/membership/member-record.ts'
 
 const client = (id: string, state: MemberRecord['state'] = 'alive'): MemberRecord =>
   ({ ...alive(id), state, weight: 0, role: 'client', protocol: '1.8.0' })

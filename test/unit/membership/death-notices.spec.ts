@@ -1,10 +1,10 @@
 import { expect } from 'chai'
-import { MemberStates } from '../../../src/membership/member-states.js'
-import { MemberTable } from '../../../src/membership/member-table.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { contextOf } from '../../support/membership-context.js'
-import { alive } from '../../support/records.js'
-import { SEEDS, seeded } from '../../support/seeds.js'
+import { MemberStates } from '../../../src/membership/member-states.ts'
+import { MemberTable } from '../../../src/membership/member-table.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { contextOf } from '../../support/membership-context.ts'
+import { alive } from '../../support/records.ts'
+import { SEEDS, seeded } from '../../support/seeds.ts'
 
 /** Survivors of x, each of which hears what another one publishes 20 ms later. `published` has who did. */
 function survivors (

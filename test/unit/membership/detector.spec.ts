@@ -1,11 +1,11 @@
 import { expect } from 'chai'
-import { Detector } from '../../../src/membership/detector.js'
-import { TIMINGS } from '../../../src/membership/timings.js'
-import { contextOf } from '../../support/membership-context.js'
-import { FakeClock, settled } from '../../support/fake-clock.js'
-import { alive } from '../../support/records.js'
-import { seeded } from '../../support/seeds.js'
-import type { Timing } from '../../../src/base/types/groupcache.js'
+import { Detector } from '../../../src/membership/detector.ts'
+import { TIMINGS } from '../../../src/membership/timings.ts'
+import { contextOf } from '../../support/membership-context.ts'
+import { FakeClock, settled } from '../../support/fake-clock.ts'
+import { alive } from '../../support/records.ts'
+import { seeded } from '../../support/seeds.ts'
+import type { Timing } from '../../../src/base/types/groupcache.ts'
 
 const PERIOD = TIMINGS.lan.probeInterval
 

@@ -1,14 +1,14 @@
 // One member spreads false reports. The others verify what they hear.
 
 import { expect } from 'chai'
-import { isPresent } from '../../../src/base/presence.js'
-import { SPONSORED_FOR } from '../../../src/membership/member-states.js'
-import { Scenario } from '../../support/membership-sim/scenario.js'
-import { addressOf } from '../../support/membership-sim/sim-process.js'
-import { alive } from '../../support/records.js'
-import { SEED } from '../../support/seeds.js'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
-import type { SimProcess } from '../../support/membership-sim/sim-process.js'
+import { isPresent } from '../../../src/base/presence.ts'
+import { SPONSORED_FOR } from '../../../src/membership/member-states.ts'
+import { Scenario } from '../../support/membership-sim/scenario.ts'
+import { addressOf } from '../../support/membership-sim/sim-process.ts'
+import { alive } from '../../support/records.ts'
+import { SEED } from '../../support/seeds.ts'
+import type { MemberRecord } from '../../../src/membership/member-record.ts'
+import type { SimProcess } from '../../support/membership-sim/sim-process.ts'
 
 describe(`a member that spreads false reports (seed ${SEED})`, () => {
   let net: Scenario

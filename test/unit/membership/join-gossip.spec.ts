@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import { JoinGossip } from '../../../src/membership/join-gossip.js'
-import { Timers } from '../../../src/util/timers.js'
-import { FakeClock } from '../../support/fake-clock.js'
+import { JoinGossip } from '../../../src/membership/join-gossip.ts'
+import { Timers } from '../../../src/util/timers.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
 
 describe('a member that keeps hearing of new members', () => {
   /** @returns the seconds at which it tells of itself, while it hears of one each 100 ms for ten seconds */

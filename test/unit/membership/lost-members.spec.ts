@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { settled } from '../../support/fake-clock.js'
-import { startWith } from '../../support/one-membership.js'
-import { alive, dead } from '../../support/records.js'
-import type { OneMembership } from '../../support/one-membership.js'
+import { settled } from '../../support/fake-clock.ts'
+import { startWith } from '../../support/one-membership.ts'
+import { alive, dead } from '../../support/records.ts'
+import type { OneMembership } from '../../support/one-membership.ts'
 
 /** The connection to x breaks, and dials end like that from now on. */
 function lose (

@@ -1,12 +1,12 @@
 import { expect } from 'chai'
-import { MemberTable } from '../../../src/membership/member-table.js'
-import { TIMINGS } from '../../../src/membership/timings.js'
-import { contextOf } from '../../support/membership-context.js'
-import { SPONSORED_FOR, MemberStates } from '../../../src/membership/member-states.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { alive, dead, left, suspect } from '../../support/records.js'
-import { seeded } from '../../support/seeds.js'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
+import { MemberTable } from '../../../src/membership/member-table.ts'
+import { TIMINGS } from '../../../src/membership/timings.ts'
+import { contextOf } from '../../support/membership-context.ts'
+import { SPONSORED_FOR, MemberStates } from '../../../src/membership/member-states.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { alive, dead, left, suspect } from '../../support/records.ts'
+import { seeded } from '../../support/seeds.ts'
+import type { MemberRecord } from '../../../src/membership/member-record.ts'
 
 interface Started {
   clock: FakeClock

@@ -1,10 +1,10 @@
 import { expect } from 'chai'
-import { isPresent } from '../../../src/base/presence.js'
-import { settled } from '../../support/fake-clock.js'
-import { startMembership as start, startWith, type OneMembership } from '../../support/one-membership.js'
-import { alive, dead, left, suspect } from '../../support/records.js'
-import { TIMINGS } from '../../../src/membership/timings.js'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
+import { isPresent } from '../../../src/base/presence.ts'
+import { settled } from '../../support/fake-clock.ts'
+import { startMembership as start, startWith, type OneMembership } from '../../support/one-membership.ts'
+import { alive, dead, left, suspect } from '../../support/records.ts'
+import { TIMINGS } from '../../../src/membership/timings.ts'
+import type { MemberRecord } from '../../../src/membership/member-record.ts'
 
 describe('a member', () => {
   it('refutes with a higher incarnation any report that it is dead, suspect or has left', () => {

@@ -1,9 +1,9 @@
 import { expect } from 'chai'
-import { MAX_MEMBERS } from '../../../src/util/constants.js'
-import { settled } from '../../support/fake-clock.js'
-import { SPONSORED_FOR } from '../../../src/membership/member-states.js'
-import { startMembership as start, startWith } from '../../support/one-membership.js'
-import { alive, dead, left, suspect } from '../../support/records.js'
+import { MAX_MEMBERS } from '../../../src/util/constants.ts'
+import { settled } from '../../support/fake-clock.ts'
+import { SPONSORED_FOR } from '../../../src/membership/member-states.ts'
+import { startMembership as start, startWith } from '../../support/one-membership.ts'
+import { alive, dead, left, suspect } from '../../support/records.ts'
 
 describe('gossip about this node', () => {
   it('is refuted even if it is outdated, because its author has missed the last refutation', async () => {

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { Reachability } from '../../../src/membership/reachability.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { seeded } from '../../support/seeds.js'
-import type { ProbeResult } from '../../../src/membership/context.js'
+import { Reachability } from '../../../src/membership/reachability.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { seeded } from '../../support/seeds.ts'
+import type { ProbeResult } from '../../../src/membership/context.ts'
 
 interface Circumstances {
   /** By 'a b': how a dial between two members ends, if they are not connected. */

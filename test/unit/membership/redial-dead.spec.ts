@@ -1,9 +1,9 @@
 import { expect } from 'chai'
-import { redialDead } from '../../../src/membership/redial-dead.js'
-import { contextOf } from '../../support/membership-context.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { seeded } from '../../support/seeds.js'
-import type { Timers } from '../../../src/util/timers.js'
+import { redialDead } from '../../../src/membership/redial-dead.ts'
+import { contextOf } from '../../support/membership-context.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { seeded } from '../../support/seeds.ts'
+import type { Timers } from '../../../src/util/timers.ts'
 
 /** The `redialInterval` of the preset. */
 const INTERVAL = 1_000

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { ColumnGrower, FIRST_SLOTS } from '../../../src/memory/column-grower.js'
+import { ColumnGrower, FIRST_SLOTS } from '../../../src/memory/column-grower.ts'
 
 function setUp (): { table: { marks: Int32Array, times: Float64Array }, grower: ColumnGrower } {
   const table = { marks: new Int32Array(FIRST_SLOTS), times: new Float64Array(FIRST_SLOTS) }

@@ -1,10 +1,10 @@
 import { expect } from 'chai'
-import { bytes, json, markAs } from '../../../src/memory/codec/built-in.js'
-import { messagePack } from '../../../src/memory/codec/message-pack.js'
-import { NodeMemory } from '../../../src/memory/node-memory.js'
-import { content, cost, encoded, start } from './memory-fixture.js'
-import type { Fixture, Options } from './memory-fixture.js'
-import type { Codec } from '../../../src/base/types/group.js'
+import { bytes, json, markAs } from '../../../src/memory/codec/built-in.ts'
+import { messagePack } from '../../../src/memory/codec/message-pack.ts'
+import { NodeMemory } from '../../../src/memory/node-memory.ts'
+import { content, cost, encoded, start } from './memory-fixture.ts'
+import type { Fixture, Options } from './memory-fixture.ts'
+import type { Codec } from '../../../src/base/types/group.ts'
 
 const CLONES = [false, 'top', true, undefined] as const
 const TEXT = encoded('x'.repeat(100))

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { NodeMemory } from '../../../src/memory/node-memory.js'
-import { cost, start } from './memory-fixture.js'
+import { NodeMemory } from '../../../src/memory/node-memory.ts'
+import { cost, start } from './memory-fixture.ts'
 
 const COST = cost('key 100', 10)
 const keys = (count: number, from = 100): string[] => Array.from({ length: count }, (_, i) => `key ${from + i}`)

@@ -1,14 +1,14 @@
 // A GroupMemory with a clock that stands still, for the specs next to this file.
 
-import { hash32 } from '../../../src/ring/hash-ring.js'
-import { messagePack } from '../../../src/memory/codec/message-pack.js'
-import { entryCost, keyFormOf } from '../../../src/memory/entry-table.js'
-import { GroupMemory } from '../../../src/memory/group-memory.js'
-import { Lease } from '../../../src/memory/lease.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import type { GroupMemoryInit } from '../../../src/memory/group-memory.js'
-import type { NewRing, ReplicaLease } from '../../../src/memory/lease.js'
-import type { Content, Entry, Want } from '../../../src/memory/types.js'
+import { hash32 } from '../../../src/ring/hash-ring.ts'
+import { messagePack } from '../../../src/memory/codec/message-pack.ts'
+import { entryCost, keyFormOf } from '../../../src/memory/entry-table.ts'
+import { GroupMemory } from '../../../src/memory/group-memory.ts'
+import { Lease } from '../../../src/memory/lease.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import type { GroupMemoryInit } from '../../../src/memory/group-memory.ts'
+import type { NewRing, ReplicaLease } from '../../../src/memory/lease.ts'
+import type { Content, Entry, Want } from '../../../src/memory/types.ts'
 
 /** Of copies. */
 export const HOT_TTL = 100

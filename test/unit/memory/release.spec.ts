@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { MIN_RELEASED_BYTES, release } from '../../../src/memory/release.js'
+import { MIN_RELEASED_BYTES, release } from '../../../src/memory/release.ts'
 
 describe('bytes that are released', () => {
   it('give their memory back at once, without a garbage collection', () => {

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { Lease, ReplicaLease } from '../../../src/memory/lease.js'
-import { LEASE } from '../../../src/util/time-windows.js'
-import { content, cost, encoded, endless, hex, ring, start } from './memory-fixture.js'
-import type { Fixture } from './memory-fixture.js'
+import { Lease, ReplicaLease } from '../../../src/memory/lease.ts'
+import { LEASE } from '../../../src/util/time-windows.ts'
+import { content, cost, encoded, endless, hex, ring, start } from './memory-fixture.ts'
+import type { Fixture } from './memory-fixture.ts'
 
 const ALONE = { ...ring(() => 'self'), members: ['self'] }
 

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { FallbackLease, Lease } from '../../../src/memory/lease.js'
-import { LEASE, FALLBACK_TTL } from '../../../src/util/time-windows.js'
-import { content, cost, endless, hex, ring, start } from './memory-fixture.js'
-import type { FakeClock } from '../../support/fake-clock.js'
+import { FallbackLease, Lease } from '../../../src/memory/lease.ts'
+import { LEASE, FALLBACK_TTL } from '../../../src/util/time-windows.ts'
+import { content, cost, endless, hex, ring, start } from './memory-fixture.ts'
+import type { FakeClock } from '../../support/fake-clock.ts'
 
 const others = (): string => 'other'
 const mine = (): string => 'self'

@@ -1,10 +1,10 @@
 import { expect } from 'chai'
-import { hash32 } from '../../../src/ring/hash-ring.js'
-import { RecordReader } from '../../../src/memory/records.js'
-import { UNSET_TTL } from '../../../src/util/constants.js'
-import { batchOf, content, cost, hex, start } from './memory-fixture.js'
-import type { Fixture } from './memory-fixture.js'
-import type { PackedBatch, Snapshot } from '../../../src/memory/snapshot.js'
+import { hash32 } from '../../../src/ring/hash-ring.ts'
+import { RecordReader } from '../../../src/memory/records.ts'
+import { UNSET_TTL } from '../../../src/util/constants.ts'
+import { batchOf, content, cost, hex, start } from './memory-fixture.ts'
+import type { Fixture } from './memory-fixture.ts'
+import type { PackedBatch, Snapshot } from '../../../src/memory/snapshot.ts'
 
 function keysIn (batch: PackedBatch | undefined): string[] {
   const keys: string[] = []

@@ -1,8 +1,8 @@
 // The last day of a cluster, as its page shows it.
 
 import { expect } from 'chai'
-import { Day, sumOf } from '../../../src/usage/day.js'
-import { NOTHING } from '../../../src/usage/rates.js'
+import { Day, sumOf } from '../../../src/usage/day.ts'
+import { NOTHING } from '../../../src/usage/rates.ts'
 
 const busy = {
   gets: 1_234,

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { MemberEvents } from '../../../src/observability/member-events.js'
+import { MemberEvents } from '../../../src/observability/member-events.ts'
 
 /**
  * Plays steps such as `fail a`. A member whose name begins with 0 has weight 0. `ring a b` gives member a the ring

@@ -1,9 +1,9 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import { expect } from 'chai'
-import { OperatorLog } from '../../../src/observability/operator-log.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { NO_FIGURES } from '../../support/group-figures.js'
-import type { GroupFigures } from '../../../src/usage/figures.js'
+import { OperatorLog } from '../../../src/observability/operator-log.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { NO_FIGURES } from '../../support/group-figures.ts'
+import type { GroupFigures } from '../../../src/usage/figures.ts'
 
 describe('the operator\'s log', () => {
   const emitWarning = Reflect.get(process, 'emitWarning')

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import { Recent } from '../../../src/observability/recent.js'
-import { isTooSmall } from '../../../src/usage/troubles.js'
-import type { RecentCounts } from '../../../src/usage/figures.js'
+import { Recent } from '../../../src/observability/recent.ts'
+import { isTooSmall } from '../../../src/usage/troubles.ts'
+import type { RecentCounts } from '../../../src/usage/figures.ts'
 
 /** The recent counts at each second, with 100 gets a second. The counter grows by `rate` from second 40 to 60. */
 function bySecond (counter: 'failedGets' | 'loadedAgain', rate: number): RecentCounts[] {

@@ -1,9 +1,9 @@
 import { expect } from 'chai'
-import { prefixesOf } from '../../../src/usage/key-prefixes.js'
-import { Waits } from '../../../src/usage/waits.js'
-import { LoadTimes } from '../../../src/usage/load-times.js'
-import { Usage } from '../../../src/usage/usage.js'
-import { seeded } from '../../support/seeds.js'
+import { prefixesOf } from '../../../src/usage/key-prefixes.ts'
+import { Waits } from '../../../src/usage/waits.ts'
+import { LoadTimes } from '../../../src/usage/load-times.ts'
+import { Usage } from '../../../src/usage/usage.ts'
+import { seeded } from '../../support/seeds.ts'
 
 describe('the usage figures', () => {
   const { random } = Math

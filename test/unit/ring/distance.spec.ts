@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { permutationOf, distanceOf, rankOf, slotOf, SLOTS } from '../../../src/ring/hash-ring.js'
+import { permutationOf, distanceOf, rankOf, slotOf, SLOTS } from '../../../src/ring/hash-ring.ts'
 
 describe('the distance of a slot', () => {
   for (const name of ['', 'a', 'web-1', 'web-2', '10.0.0.1:7000', '日本語']) {

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { readFileSync } from 'node:fs'
-import { permutationOf, distanceOf, rankOf, HashRing, hash32 } from '../../../src/ring/hash-ring.js'
+import { permutationOf, distanceOf, rankOf, HashRing, hash32 } from '../../../src/ring/hash-ring.ts'
 
 interface Vectors {
   hashes: Array<{ text: string, hash: number, second: number }>

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import { HashRing, hash32 } from '../../../src/ring/hash-ring.js'
-import { placement } from '../../../src/ring/placement.js'
-import type { RingPeer } from '../../../src/ring/hash-ring.js'
+import { HashRing, hash32 } from '../../../src/ring/hash-ring.ts'
+import { placement } from '../../../src/ring/placement.ts'
+import type { RingPeer } from '../../../src/ring/hash-ring.ts'
 
 const KEYS = Array.from({ length: 12_000 }, (_, i) => `user/${i}`)
 

@@ -1,13 +1,13 @@
 import { expect } from 'chai'
-import { Cancellation } from '../../../src/util/cancellation.js'
-import { FrameType, Status } from '../../../src/rpc/wire/frames.js'
-import { startAnsweringEnd } from '../../support/answering-end.js'
-import { plain, startAskingEnd } from '../../support/asking-end.js'
-import { settled } from '../../support/fake-clock.js'
-import { written } from '../../support/fake-stream.js'
-import { getOn } from '../../support/get-on.js'
-import { rejection } from '../../support/thrown.js'
-import type { Value } from '../../../src/rpc/wire/ask.js'
+import { Cancellation } from '../../../src/util/cancellation.ts'
+import { FrameType, Status } from '../../../src/rpc/wire/frames.ts'
+import { startAnsweringEnd } from '../../support/answering-end.ts'
+import { plain, startAskingEnd } from '../../support/asking-end.ts'
+import { settled } from '../../support/fake-clock.ts'
+import { written } from '../../support/fake-stream.ts'
+import { getOn } from '../../support/get-on.ts'
+import { rejection } from '../../support/thrown.ts'
+import type { Value } from '../../../src/rpc/wire/ask.ts'
 
 const get = (id: number): Uint8Array => written(frames => { frames.get(id, 'get', 'g', ['k']) })
 const cancel = (id: number): Uint8Array => written(frames => { frames.frame(FrameType.cancel, id) })

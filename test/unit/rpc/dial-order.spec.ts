@@ -1,7 +1,7 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import { expect } from 'chai'
-import { DialOrder } from '../../../src/rpc/connections/dial-order.js'
-import { FAR } from '../../support/rpc-pair.js'
+import { DialOrder } from '../../../src/rpc/connections/dial-order.ts'
+import { FAR } from '../../support/rpc-pair.ts'
 import type { NetworkInterfaceInfo } from 'node:os'
 
 const at = (host: string): string => `/ip${host.includes(':') ? 6 : 4}/${host}/tcp/4001`

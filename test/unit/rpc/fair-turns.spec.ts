@@ -1,12 +1,12 @@
 // What a peer has sent, beside what others have.
 
 import { expect } from 'chai'
-import { MAX_OUTBOX_BYTES } from '../../../src/util/constants.js'
-import { FRAMES_PER_TURN, FairTurns, framesForHits } from '../../../src/rpc/answering/fair-turns.js'
-import { startAnsweringEnd } from '../../support/answering-end.js'
-import { FakeClock, settled } from '../../support/fake-clock.js'
-import { FakeStream, written } from '../../support/fake-stream.js'
-import type { AnsweringEnd } from '../../support/answering-end.js'
+import { MAX_OUTBOX_BYTES } from '../../../src/util/constants.ts'
+import { FRAMES_PER_TURN, FairTurns, framesForHits } from '../../../src/rpc/answering/fair-turns.ts'
+import { startAnsweringEnd } from '../../support/answering-end.ts'
+import { FakeClock, settled } from '../../support/fake-clock.ts'
+import { FakeStream, written } from '../../support/fake-stream.ts'
+import type { AnsweringEnd } from '../../support/answering-end.ts'
 
 const FLOOD = 5 * FRAMES_PER_TURN / framesForHits(1, 0)
 

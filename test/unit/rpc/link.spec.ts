@@ -1,11 +1,11 @@
 import { expect } from 'chai'
-import { AwakeClock } from '../../../src/util/awake-clock.js'
-import { Silence } from '../../../src/rpc/liveness/silence.js'
+import { AwakeClock } from '../../../src/util/awake-clock.ts'
+import { Silence } from '../../../src/rpc/liveness/silence.ts'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { Link } from '../../../src/rpc/asking/link.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { fakeLog } from '../../support/fake-log.js'
-import { FakeStream } from '../../support/fake-stream.js'
+import { Link } from '../../../src/rpc/asking/link.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { fakeLog } from '../../support/fake-log.ts'
+import { FakeStream } from '../../support/fake-stream.ts'
 
 const FAR = peerIdFromString('12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi')
 

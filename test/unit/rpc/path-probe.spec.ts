@@ -1,16 +1,16 @@
 // What is wrong where a peer is silent: two members, and a network between them that loses what a test wants it to.
 
 import { expect } from 'chai'
-import { untilAborted } from '../../../src/util/abort-signal.js'
-import { pause } from '../../../src/util/clock.js'
+import { untilAborted } from '../../../src/util/abort-signal.ts'
+import { pause } from '../../../src/util/clock.ts'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { PathProbe } from '../../../src/rpc/connections/path-probe.js'
-import { BRIEF_FALLBACK } from '../../../src/util/constants.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { fakeLog } from '../../support/fake-log.js'
-import { FakeStream } from '../../support/fake-stream.js'
-import type { IndirectReport } from '../../../src/membership/context.js'
-import type { Peer } from '../../../src/rpc/peer.js'
+import { PathProbe } from '../../../src/rpc/connections/path-probe.ts'
+import { BRIEF_FALLBACK } from '../../../src/util/constants.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { fakeLog } from '../../support/fake-log.ts'
+import { FakeStream } from '../../support/fake-stream.ts'
+import type { IndirectReport } from '../../../src/membership/context.ts'
+import type { Peer } from '../../../src/rpc/peer.ts'
 import type { Connection, PeerId, StreamHandler } from '@libp2p/interface'
 
 const [NEAR, FAR] = [

@@ -1,15 +1,15 @@
 // What the RPC layer knows of its peers: who is in touch, who may hold a lease.
 
 import { expect } from 'chai'
-import { LEASE, REJOIN_TIME } from '../../../src/util/time-windows.js'
-import { ConnectionLostError, PeerUnreachableError } from '../../../src/base/errors.js'
-import { settled } from '../../support/fake-clock.js'
-import { FakeStream } from '../../support/fake-stream.js'
-import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
-import { rejection } from '../../support/thrown.js'
-import { BAR, CATCH_UP } from '../../../src/rpc/messages/invalidation.js'
-import { barOf } from '../../support/removal-requests.js'
-import { PING } from '../../../src/rpc/messages/cluster.js'
+import { LEASE, REJOIN_TIME } from '../../../src/util/time-windows.ts'
+import { ConnectionLostError, PeerUnreachableError } from '../../../src/base/errors.ts'
+import { settled } from '../../support/fake-clock.ts'
+import { FakeStream } from '../../support/fake-stream.ts'
+import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.ts'
+import { rejection } from '../../support/thrown.ts'
+import { BAR, CATCH_UP } from '../../../src/rpc/messages/invalidation.ts'
+import { barOf } from '../../support/removal-requests.ts'
+import { PING } from '../../../src/rpc/messages/cluster.ts'
 
 const [near, far] = [NEAR.toString(), FAR.toString()]
 

@@ -1,13 +1,13 @@
 // A get of many keys, between two peers.
 
 import { expect } from 'chai'
-import { LoadError } from '../../../src/base/errors.js'
-import { FrameType } from '../../../src/rpc/wire/frames.js'
-import { plain } from '../../support/asking-end.js'
-import { flushed, settled } from '../../support/fake-clock.js'
-import { FAR, startRpcPair } from '../../support/rpc-pair.js'
-import type { GetReceiver } from '../../../src/rpc/asking/pending-get.js'
-import type { Value } from '../../../src/rpc/wire/ask.js'
+import { LoadError } from '../../../src/base/errors.ts'
+import { FrameType } from '../../../src/rpc/wire/frames.ts'
+import { plain } from '../../support/asking-end.ts'
+import { flushed, settled } from '../../support/fake-clock.ts'
+import { FAR, startRpcPair } from '../../support/rpc-pair.ts'
+import type { GetReceiver } from '../../../src/rpc/asking/pending-get.ts'
+import type { Value } from '../../../src/rpc/wire/ask.ts'
 
 function listening (heard: string[]): GetReceiver {
   return {

@@ -1,16 +1,16 @@
 // PROBE: a member is asked whether another one answers it.
 
 import { expect } from 'chai'
-import { PeerUnreachableError } from '../../../src/base/errors.js'
-import { HEAD_BYTES, readFailure } from '../../../src/rpc/wire/frames.js'
-import { startAnsweringEnd } from '../../support/answering-end.js'
-import { settled } from '../../support/fake-clock.js'
-import { FAR, startRpcPair } from '../../support/rpc-pair.js'
-import { framesIn, written } from '../../support/fake-stream.js'
-import { rejection } from '../../support/thrown.js'
-import { DONE } from '../../../src/rpc/messages/message.js'
-import { PROBE } from '../../../src/rpc/messages/cluster.js'
-import type { Probed } from '../../../src/rpc/messages/cluster.js'
+import { PeerUnreachableError } from '../../../src/base/errors.ts'
+import { HEAD_BYTES, readFailure } from '../../../src/rpc/wire/frames.ts'
+import { startAnsweringEnd } from '../../support/answering-end.ts'
+import { settled } from '../../support/fake-clock.ts'
+import { FAR, startRpcPair } from '../../support/rpc-pair.ts'
+import { framesIn, written } from '../../support/fake-stream.ts'
+import { rejection } from '../../support/thrown.ts'
+import { DONE } from '../../../src/rpc/messages/message.ts'
+import { PROBE } from '../../../src/rpc/messages/cluster.ts'
+import type { Probed } from '../../../src/rpc/messages/cluster.ts'
 
 const probe = (id: number, member: Uint8Array | string): Uint8Array =>
   written(frames => {

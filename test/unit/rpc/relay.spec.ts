@@ -1,10 +1,10 @@
 import { expect } from 'chai'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { Relay } from '../../../src/rpc/connections/relay.js'
-import { FakeClock, settled } from '../../support/fake-clock.js'
-import { fakeLog } from '../../support/fake-log.js'
-import { FakeStream } from '../../support/fake-stream.js'
-import { rejection } from '../../support/thrown.js'
+import { Relay } from '../../../src/rpc/connections/relay.ts'
+import { FakeClock, settled } from '../../support/fake-clock.ts'
+import { fakeLog } from '../../support/fake-log.ts'
+import { FakeStream } from '../../support/fake-stream.ts'
+import { rejection } from '../../support/thrown.ts'
 import type { Connection, PeerId, StreamHandler } from '@libp2p/interface'
 
 const [ASKER, MIDDLE, FAR] = [

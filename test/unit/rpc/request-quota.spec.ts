@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { MAX_SERVED_BYTES } from '../../../src/util/constants.js'
-import { RequestQuota } from '../../../src/rpc/answering/request-quota.js'
+import { MAX_SERVED_BYTES } from '../../../src/util/constants.ts'
+import { RequestQuota } from '../../../src/rpc/answering/request-quota.ts'
 
 describe('the open requests of a peer', () => {
   it('are limited in bytes, but a single one of any size is admitted', () => {

@@ -1,14 +1,14 @@
 // A peer that does not answer: when gets go elsewhere, and when somebody looks what is wrong.
 
 import { expect } from 'chai'
-import { PING } from '../../../src/rpc/messages/cluster.js'
-import { writeFrame } from '../../../src/rpc/messages/message.js'
-import { plain, startAskingEnd } from '../../support/asking-end.js'
-import { advanceAnswering, pings, standStill } from '../../support/contact.js'
-import { getOn } from '../../support/get-on.js'
-import { written } from '../../support/fake-stream.js'
-import type { GetReceiver } from '../../../src/rpc/asking/pending-get.js'
-import type { AskingEnd } from '../../support/asking-end.js'
+import { PING } from '../../../src/rpc/messages/cluster.ts'
+import { writeFrame } from '../../../src/rpc/messages/message.ts'
+import { plain, startAskingEnd } from '../../support/asking-end.ts'
+import { advanceAnswering, pings, standStill } from '../../support/contact.ts'
+import { getOn } from '../../support/get-on.ts'
+import { written } from '../../support/fake-stream.ts'
+import type { GetReceiver } from '../../../src/rpc/asking/pending-get.ts'
+import type { AskingEnd } from '../../support/asking-end.ts'
 
 const start = (): AskingEnd => startAskingEnd(10_000)
 

@@ -2,11 +2,11 @@
 
 import * as lp from 'it-length-prefixed'
 import { expect } from 'chai'
-import { BackPressure } from '../../../src/rpc/streams/back-pressure.js'
-import { messagesOf, sendMessages } from '../../../src/rpc/streams/streams.js'
-import { FakeStream } from '../../support/fake-stream.js'
-import { settled } from '../../support/fake-clock.js'
-import { rejection } from '../../support/thrown.js'
+import { BackPressure } from '../../../src/rpc/streams/back-pressure.ts'
+import { messagesOf, sendMessages } from '../../../src/rpc/streams/streams.ts'
+import { FakeStream } from '../../support/fake-stream.ts'
+import { settled } from '../../support/fake-clock.ts'
+import { rejection } from '../../support/thrown.ts'
 
 const WAITING = 1_000
 const message = (bytes: number): Uint8Array => lp.encode.single(new Uint8Array(bytes)).subarray()

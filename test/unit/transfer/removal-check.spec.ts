@@ -1,9 +1,9 @@
 import { expect } from 'chai'
-import { RemovalLog } from '../../../src/invalidation/removal-log.js'
-import { RemovalCheck } from '../../../src/transfer/removal-check.js'
-import { MISSED_MARGIN, TAKE_OVER_WINDOW } from '../../../src/util/time-windows.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import type { IsCurrent } from '../../../src/transfer/removal-check.js'
+import { RemovalLog } from '../../../src/invalidation/removal-log.ts'
+import { RemovalCheck } from '../../../src/transfer/removal-check.ts'
+import { MISSED_MARGIN, TAKE_OVER_WINDOW } from '../../../src/util/time-windows.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import type { IsCurrent } from '../../../src/transfer/removal-check.ts'
 
 describe('the check of values from another member', () => {
   let clock: FakeClock, log: RemovalLog, check: RemovalCheck

@@ -1,9 +1,9 @@
 import { expect } from 'chai'
-import { Lease } from '../../../src/memory/lease.js'
-import { ReplicaLeases } from '../../../src/transfer/replica-leases.js'
-import { LEASE } from '../../../src/util/time-windows.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import type { TransferContext } from '../../../src/transfer/context.js'
+import { Lease } from '../../../src/memory/lease.ts'
+import { ReplicaLeases } from '../../../src/transfer/replica-leases.ts'
+import { LEASE } from '../../../src/util/time-windows.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import type { TransferContext } from '../../../src/transfer/context.ts'
 
 describe('the lease of replicas, after contact with their owner was lost,', () => {
   for (const [what, outcome] of [

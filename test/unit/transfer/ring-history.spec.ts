@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { HashRing, hash32 } from '../../../src/ring/hash-ring.js'
-import { RingHistory } from '../../../src/transfer/ring-history.js'
-import { MAX_PAST_RINGS } from '../../../src/util/constants.js'
-import { LEASE, TAKE_OVER_WINDOW } from '../../../src/util/time-windows.js'
+import { HashRing, hash32 } from '../../../src/ring/hash-ring.ts'
+import { RingHistory } from '../../../src/transfer/ring-history.ts'
+import { MAX_PAST_RINGS } from '../../../src/util/constants.ts'
+import { LEASE, TAKE_OVER_WINDOW } from '../../../src/util/time-windows.ts'
 
 /** Members a and b share a machine, and so do c and d. */
 const ringOf = (ids: string): HashRing =>

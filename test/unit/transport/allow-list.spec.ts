@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import { InvalidParametersError } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { allowOption } from '../../../src/transport/cluster-security.js'
-import { thrownBy } from '../../support/thrown.js'
+import { allowOption } from '../../../src/transport/cluster-security.ts'
+import { thrownBy } from '../../support/thrown.ts'
 
 const A = '12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5'
 const B = '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN'

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { isRefusal, refusalReason, withoutOwnAnswers } from '../../../src/transport/error-texts.js'
-import { FAR, NEAR } from '../../support/rpc-pair.js'
+import { isRefusal, refusalReason, withoutOwnAnswers } from '../../../src/transport/error-texts.ts'
+import { FAR, NEAR } from '../../support/rpc-pair.ts'
 
 const SELF = NEAR.toString()
 const refused = Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' })

@@ -4,12 +4,12 @@ import { multiaddr } from '@multiformats/multiaddr'
 import {
   FLEETING_BURST, FLEETING_PER_SECOND, FLEETING_TIME, MAX_FLEETING_HOSTS, MAX_HANDSHAKE_BYTES, MAX_LOGGED_REFUSALS,
   MAX_PENDING_PER_HOST, REFUSAL_LOG_INTERVAL
-} from '../../../src/util/constants.js'
-import { Gate } from '../../../src/transport/patches/gate.js'
-import { RefusalLog } from '../../../src/transport/patches/refusal-log.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { fakeLog } from '../../support/fake-log.js'
-import type { FakeLog } from '../../support/fake-log.js'
+} from '../../../src/util/constants.ts'
+import { Gate } from '../../../src/transport/patches/gate.ts'
+import { RefusalLog } from '../../../src/transport/patches/refusal-log.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { fakeLog } from '../../support/fake-log.ts'
+import type { FakeLog } from '../../support/fake-log.ts'
 import type { MultiaddrConnection } from '@libp2p/interface'
 
 const LISTED = peerIdFromString('12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5')

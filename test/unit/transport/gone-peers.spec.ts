@@ -1,9 +1,9 @@
 import { peerIdFromString } from '@libp2p/peer-id'
 import { expect } from 'chai'
-import { GonePeers, SWEEP_INTERVAL } from '../../../src/transport/patches/gone-peers.js'
-import { FakeClock } from '../../support/fake-clock.js'
-import { A, B, C } from '../cluster/view-fixture.js'
-import type { GonePeersInit } from '../../../src/transport/patches/gone-peers.js'
+import { GonePeers, SWEEP_INTERVAL } from '../../../src/transport/patches/gone-peers.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
+import { A, B, C } from '../cluster/view-fixture.ts'
+import type { GonePeersInit } from '../../../src/transport/patches/gone-peers.ts'
 
 function start (): {
   clock: FakeClock

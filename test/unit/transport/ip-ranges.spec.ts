@@ -1,6 +1,6 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import { expect } from 'chai'
-import { isForeign } from '../../../src/transport/ip-ranges.js'
+import { isForeign } from '../../../src/transport/ip-ranges.ts'
 import type { networkInterfaces } from 'node:os'
 
 const interfaces = (() => ({ eth0: [{ cidr: '11.0.1.10/24' }, { cidr: '2a00:1:2:3::10/64' }] })) as

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { MAX_NEGOTIATION_BYTES } from '../../../src/util/constants.js'
-import { limitNegotiation } from '../../../src/transport/patches/early-limits.js'
+import { MAX_NEGOTIATION_BYTES } from '../../../src/util/constants.ts'
+import { limitNegotiation } from '../../../src/transport/patches/early-limits.ts'
 import type { Stream } from '@libp2p/interface'
 
 const HEADER = Buffer.from('\u0013/multistream/1.0.0\n')

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import { InvalidParametersError } from '@libp2p/interface'
-import { clusterSecurity } from '../../../src/index.js'
-import { secretsOption, stretch } from '../../../src/transport/secret.js'
-import { rejection, thrownBy } from '../../support/thrown.js'
+import { clusterSecurity } from '../../../src/index.ts'
+import { secretsOption, stretch } from '../../../src/transport/secret.ts'
+import { rejection, thrownBy } from '../../support/thrown.ts'
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8')
 

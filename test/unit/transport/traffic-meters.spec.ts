@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import { systemClock } from '../../../src/util/clock.js'
-import { withOwnMeters } from '../../../src/transport/patches/traffic-meters.js'
-import { FakeClock } from '../../support/fake-clock.js'
+import { systemClock } from '../../../src/util/clock.ts'
+import { withOwnMeters } from '../../../src/transport/patches/traffic-meters.ts'
+import { FakeClock } from '../../support/fake-clock.ts'
 import type { Metrics, Stream } from '@libp2p/interface'
 
 describe('the meters of traffic', () => {

@@ -6,22 +6,22 @@
 //   look      every second: a ClusterSnapshot
 //   failed    the monitor has stopped, with this error message
 
-import { messageOf } from '../../../base/errors.js'
-import { MAX_SHOWN, type Figures } from '../../../usage/index.js'
-import { isPresent } from '../../../base/presence.js'
-import { pause, systemClock, within } from '../../../util/clock.js'
-import { isReady, type ServerState } from '../context.js'
-import { sumBy, topKeys } from './aggregate.js'
-import { summarizeGroups } from './group-summary.js'
-import { HELP, RANKS, SILENT_AFTER, WARM_UP, memberFindings } from './health.js'
-import { HISTORY_SPAN, History, STEP, ratesOf, type Curve } from './history.js'
-import { keyUsageOf } from './key-usage.js'
-import { MemberPoller } from './member-poller.js'
-import { pageUrlOf } from './page-url.js'
-import { steadyVerdict } from './steady-verdict.js'
-import { timelineOf, withRemovals, type Timeline } from './timeline.js'
-import { verdictOf } from './verdict.js'
-import type { ClusterSnapshot, KeySummary, MemberSummary, MemberView, SendEvent } from './snapshot.js'
+import { messageOf } from '../../../base/errors.ts'
+import { MAX_SHOWN, type Figures } from '../../../usage/index.ts'
+import { isPresent } from '../../../base/presence.ts'
+import { pause, systemClock, within } from '../../../util/clock.ts'
+import { isReady, type ServerState } from '../context.ts'
+import { sumBy, topKeys } from './aggregate.ts'
+import { summarizeGroups } from './group-summary.ts'
+import { HELP, RANKS, SILENT_AFTER, WARM_UP, memberFindings } from './health.ts'
+import { HISTORY_SPAN, History, STEP, ratesOf, type Curve } from './history.ts'
+import { keyUsageOf } from './key-usage.ts'
+import { MemberPoller } from './member-poller.ts'
+import { pageUrlOf } from './page-url.ts'
+import { steadyVerdict } from './steady-verdict.ts'
+import { timelineOf, withRemovals, type Timeline } from './timeline.ts'
+import { verdictOf } from './verdict.ts'
+import type { ClusterSnapshot, KeySummary, MemberSummary, MemberView, SendEvent } from './snapshot.ts'
 
 const SECOND = 1_000
 /** Milliseconds that a round waits for the members' answers. */

@@ -1,11 +1,11 @@
 // Answers `GET /v1/day`: asks all members for their last 24 hours, and adds them up.
 
-import { sumOf } from '../../../usage/index.js'
-import { systemClock, within } from '../../../util/clock.js'
-import { columnsOf } from './history.js'
-import { timelineOf, withRemovals } from './timeline.js'
-import type { ServerState } from '../context.js'
-import type { DaySummary } from './snapshot.js'
+import { sumOf } from '../../../usage/index.ts'
+import { systemClock, within } from '../../../util/clock.ts'
+import { columnsOf } from './history.ts'
+import { timelineOf, withRemovals } from './timeline.ts'
+import type { ServerState } from '../context.ts'
+import type { DaySummary } from './snapshot.ts'
 
 const MINUTE = 60_000
 const DAY = 24 * 60 * MINUTE

@@ -1,8 +1,8 @@
 // Server-sent events, with limits on the number of streams and on what may queue for a client that does not read.
 
-import { HttpError } from '../http-error.js'
-import type { RequestContext } from '../context.js'
-import type { SendEvent } from './snapshot.js'
+import { HttpError } from '../http-error.ts'
+import type { RequestContext } from '../context.ts'
+import type { SendEvent } from './snapshot.ts'
 
 const MAX_STREAMS = 64
 /** Events that may queue for one client. One more ends its stream. */

@@ -1,9 +1,9 @@
 // Adds up the figures of each group over all members.
 
-import { MAX_GROUPS, atMostGets, type Figures, type GroupFigures } from '../../../usage/index.js'
-import { groupBy, sumBy, topKeys } from './aggregate.js'
-import { RANKS, groupFindings, type Finding, type GroupTotal } from './health.js'
-import type { FiguresPair } from './history.js'
+import { MAX_GROUPS, atMostGets, type Figures, type GroupFigures } from '../../../usage/index.ts'
+import { groupBy, sumBy, topKeys } from './aggregate.ts'
+import { RANKS, groupFindings, type Finding, type GroupTotal } from './health.ts'
+import type { FiguresPair } from './history.ts'
 
 /** A group's figures, summed over all members. Rates are per second. */
 export interface GroupSummary extends GroupTotal {

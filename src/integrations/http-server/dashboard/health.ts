@@ -1,11 +1,11 @@
 // Finds the members and groups that stand out, and says what to do about them. Pure rules: the live page and the
 // command line show their results.
 
-import { isPresent } from '../../../base/presence.js'
-import { isTooSmall, loaderTrouble, type GroupFacts } from '../../../usage/index.js'
+import { isPresent } from '../../../base/presence.ts'
+import { isTooSmall, loaderTrouble, type GroupFacts } from '../../../usage/index.ts'
 import { count, duration, hitRate, percent, plural, size } from '../page/format.js'
-import { groupBy, median } from './aggregate.js'
-import type { Member } from '../../../base/types/group.js'
+import { groupBy, median } from './aggregate.ts'
+import type { Member } from '../../../base/types/group.ts'
 
 /** One sentence of advice, and the anchor of a longer section in docs/troubleshooting.md. */
 export interface Help { advice: string, manual: string }

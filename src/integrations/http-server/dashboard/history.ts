@@ -1,9 +1,9 @@
 // Keeps ten minutes of a cluster's rates: one sample per second since monitoring began, and before that one per ten
 // seconds, from the totals that the members have recorded themselves.
 
-import { NOTHING, RateSum, totalOf, type Rates, type Figures } from '../../../usage/index.js'
+import { NOTHING, RateSum, totalOf, type Rates, type Figures } from '../../../usage/index.ts'
 import { sourceLoad } from '../page/format.js'
-import { sumBy } from './aggregate.js'
+import { sumBy } from './aggregate.ts'
 
 type RateSample = Rates & { at: number }
 export type HistoryColumns = Record<keyof RateSample, Curve>

@@ -1,7 +1,7 @@
 // Merges the members' reports of which keys take the most memory, and which loads were slow.
 
-import { topKeys } from './aggregate.js'
-import type { ReceivedNews } from './timeline.js'
+import { topKeys } from './aggregate.ts'
+import type { ReceivedNews } from './timeline.ts'
 
 export interface KeyUsage {
   /** Memory use by key prefix. */

@@ -1,14 +1,14 @@
 // What one member knows without asking the others: its view of the cluster, its counts, its hottest keys and its recent
 // rates. This answers `/v1/status`, `/v1/members` and `/v1/events`.
 
-import { HotKeys } from '../../../usage/index.js'
-import { systemClock } from '../../../util/clock.js'
-import { HTTP_SERVER_GROUPS } from '../../../util/constants.js'
-import { putLast } from '../../../util/limits.js'
-import { sumBy } from './aggregate.js'
-import type { GroupStats, Member } from '../../../base/types/group.js'
-import type { InternalCache } from '../../internals.js'
-import type { LocalSnapshot, MemberCounts, MemberView, SendEvent, Status } from './snapshot.js'
+import { HotKeys } from '../../../usage/index.ts'
+import { systemClock } from '../../../util/clock.ts'
+import { HTTP_SERVER_GROUPS } from '../../../util/constants.ts'
+import { putLast } from '../../../util/limits.ts'
+import { sumBy } from './aggregate.ts'
+import type { GroupStats, Member } from '../../../base/types/group.ts'
+import type { InternalCache } from '../../internals.ts'
+import type { LocalSnapshot, MemberCounts, MemberView, SendEvent, Status } from './snapshot.ts'
 
 /** Seconds of rates that are kept for a client that has just subscribed. */
 const HISTORY = 120

@@ -1,14 +1,14 @@
 // Asks one member for its figures, and keeps what is needed of its last answers.
 
-import { totalOf, type Figures } from '../../../usage/index.js'
-import { systemClock } from '../../../util/clock.js'
-import { median, sumBy } from './aggregate.js'
-import { HIGH_DELAY, type MemberMeasurements } from './health.js'
-import { STEP, STEPS, ratesOf, rounded, type Curve, type History } from './history.js'
-import { withoutPrivateKeys } from './private-keys.js'
-import type { ServerState } from '../context.js'
-import type { MemberSummary } from './snapshot.js'
-import type { ReceivedNews } from './timeline.js'
+import { totalOf, type Figures } from '../../../usage/index.ts'
+import { systemClock } from '../../../util/clock.ts'
+import { median, sumBy } from './aggregate.ts'
+import { HIGH_DELAY, type MemberMeasurements } from './health.ts'
+import { STEP, STEPS, ratesOf, rounded, type Curve, type History } from './history.ts'
+import { withoutPrivateKeys } from './private-keys.ts'
+import type { ServerState } from '../context.ts'
+import type { MemberSummary } from './snapshot.ts'
+import type { ReceivedNews } from './timeline.ts'
 
 /** Milliseconds after which a member is asked again what takes its memory. */
 const NEWS_INTERVAL = 10_000

@@ -2,7 +2,7 @@
 
 import { isIPv6 } from 'node:net'
 import { multiaddr } from '@multiformats/multiaddr'
-import { isLoopbackHost } from '../options.js'
+import { isLoopbackHost } from '../options.ts'
 
 /**
  * @param listening - where a member's HTTP server listens, as `127.0.0.1:4580`; '' = it has none

@@ -1,7 +1,7 @@
 // The server shows private keys, such as the arguments of a memoized function, only if it may show values.
 
-import type { Figures } from '../../../usage/index.js'
-import type { ServerSettings } from '../options.js'
+import type { Figures } from '../../../usage/index.ts'
+import type { ServerSettings } from '../options.ts'
 
 type Rules = Pick<ServerSettings, 'cache' | 'showValues'>
 

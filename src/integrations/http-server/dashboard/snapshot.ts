@@ -1,14 +1,14 @@
 // The JSON that the HTTP server sends about its member and its cluster. Scripts read it, so its field names are public.
 
-import type { Member } from '../../../base/types/group.js'
-import type { GroupcacheStats } from '../../../base/types/groupcache.js'
-import type { HotKeys, Rates } from '../../../usage/index.js'
-import type { GroupSummary } from './group-summary.js'
-import type { Finding } from './health.js'
-import type { HistoryColumns } from './history.js'
-import type { KeyUsage } from './key-usage.js'
-import type { Mark } from './timeline.js'
-import type { Verdict } from './verdict.js'
+import type { Member } from '../../../base/types/group.ts'
+import type { GroupcacheStats } from '../../../base/types/groupcache.ts'
+import type { HotKeys, Rates } from '../../../usage/index.ts'
+import type { GroupSummary } from './group-summary.ts'
+import type { Finding } from './health.ts'
+import type { HistoryColumns } from './history.ts'
+import type { KeyUsage } from './key-usage.ts'
+import type { Mark } from './timeline.ts'
+import type { Verdict } from './verdict.ts'
 
 export type SendEvent = (event: string, data: unknown) => void
 

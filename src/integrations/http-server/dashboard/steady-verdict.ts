@@ -1,7 +1,7 @@
 // Keeps the verdict from flapping: it gets worse at once, but better only after the improvement has lasted.
 
-import { RANKS } from './health.js'
-import { TITLES, type Verdict } from './verdict.js'
+import { RANKS } from './health.ts'
+import { TITLES, type Verdict } from './verdict.ts'
 
 /** Milliseconds that an improvement has to last. */
 const RECOVERY = 10_000

@@ -1,11 +1,11 @@
 // Merges the events that each member saw into one timeline of the cluster. So all pages show the same, even the page of
 // a member that has just started.
 
-import { VARIANTS_TAG } from '../origin/origin-group.js'
+import { VARIANTS_TAG } from '../origin/origin-group.ts'
 import { mainMarks } from '../page/events.js'
-import type { Member } from '../../../base/types/group.js'
-import type { InternalCache } from '../../internals.js'
-import type { News } from '../../../usage/index.js'
+import type { Member } from '../../../base/types/group.ts'
+import type { InternalCache } from '../../internals.ts'
+import type { News } from '../../../usage/index.ts'
 
 /** An event in the cluster, as the charts mark it. */
 export interface Mark {

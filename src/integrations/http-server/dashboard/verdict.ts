@@ -1,10 +1,10 @@
 // Sums up the findings of all members and groups: whether the cluster is healthy, and if not, why.
 
-import { isPresent } from '../../../base/presence.js'
+import { isPresent } from '../../../base/presence.ts'
 import { count, percent, plural } from '../page/format.js'
-import { groupBy } from './aggregate.js'
-import { HELP, warning, worstFirst, type Finding, type GroupTotal, type Help } from './health.js'
-import type { Member } from '../../../base/types/group.js'
+import { groupBy } from './aggregate.ts'
+import { HELP, warning, worstFirst, type Finding, type GroupTotal, type Help } from './health.ts'
+import type { Member } from '../../../base/types/group.ts'
 
 export interface ClusterFacts {
   /** The member that serves the page is stopped: its gets fail, and it knows of no others. */

@@ -4,12 +4,12 @@
 import { STATUS_CODES } from 'node:http'
 import { parseDictionary } from 'structured-headers'
 import { randomBytes } from 'node:crypto'
-import { defined } from '../../../base/validation.js'
-import { MAX_STATUS, type Times, type Envelope, type Notes } from '../envelope.js'
+import { defined } from '../../../base/validation.ts'
+import { MAX_STATUS, type Times, type Envelope, type Notes } from '../envelope.ts'
 import {
   appended, areValidTags, endToEnd, matches, selectionOf, tagsOf, valueOf, viaThis, type Fields
-} from '../headers.js'
-import type { OriginResponse } from './request.js'
+} from '../headers.ts'
+import type { OriginResponse } from './request.ts'
 
 type Directives = ReadonlyMap<string, string | true>
 

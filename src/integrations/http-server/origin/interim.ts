@@ -1,7 +1,7 @@
 // Passes an origin's interim responses (1xx) on to the client: RFC 9110 §15.2, RFC 8297 for Early Hints.
 
 import { STATUS_CODES, type IncomingMessage, type ServerResponse } from 'node:http'
-import { isEndToEnd, isFieldValue, type Fields } from '../headers.js'
+import { isEndToEnd, isFieldValue, type Fields } from '../headers.ts'
 
 /** 100 and 101 are about the connection to the origin. */
 const FIRST = 102

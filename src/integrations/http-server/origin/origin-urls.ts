@@ -1,7 +1,7 @@
 // Maps the keys of a group to the URLs of its origin, and back.
 
-import { refuse } from '../../../base/validation.js'
-import { textOf } from '../headers.js'
+import { refuse } from '../../../base/validation.ts'
+import { textOf } from '../headers.ts'
 
 const PLACEHOLDER = /\{(\+?key|group)\}/g
 /** Matches an escape in a key, such as `%2B`, after encodeURI has encoded its percent sign. */

@@ -6,8 +6,8 @@ import { Agent as HttpAgent, request as httpRequest, type ClientRequest, type In
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
 import { Readable, pipeline, type Transform } from 'node:stream'
 import { createGunzip, createInflate } from 'node:zlib'
-import { BODILESS } from '../envelope.js'
-import { itemsOf, type Fields } from '../headers.js'
+import { BODILESS } from '../envelope.ts'
+import { itemsOf, type Fields } from '../headers.ts'
 
 const MAX_HEADER_BYTES = 64 * 1024
 /** Methods that may be sent twice. */

@@ -1,12 +1,12 @@
 // What an origin's headers say of how long its answer may be kept, and the tags that it names.
 
-import { duration, freshnessOf, parseCacheControl } from '../../../../src/integrations/http-server/origin/freshness.js'
-import { decodeEnvelope, encodeEnvelope, envelopeTimes } from '../../../../src/integrations/http-server/envelope.js'
-import { tagsOf } from '../../../../src/integrations/http-server/headers.js'
-import { must, tried } from '../target.js'
-import { control } from './http-server.js'
-import { mutated } from '../mutate.js'
-import type { Target } from '../target.js'
+import { duration, freshnessOf, parseCacheControl } from '../../../../src/integrations/http-server/origin/freshness.ts'
+import { decodeEnvelope, encodeEnvelope, envelopeTimes } from '../../../../src/integrations/http-server/envelope.ts'
+import { tagsOf } from '../../../../src/integrations/http-server/headers.ts'
+import { must, tried } from '../target.ts'
+import { control } from './http-server.ts'
+import { mutated } from '../mutate.ts'
+import type { Target } from '../target.ts'
 
 interface Input { status: number, headers: Record<string, string>, envelope: Uint8Array }
 

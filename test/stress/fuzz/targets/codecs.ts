@@ -1,15 +1,15 @@
 // The codecs: bytes that no member of good will wrote, and values that loaders return.
 
-import { bytes, json } from '../../../../src/memory/codec/built-in.js'
-import { messagePack } from '../../../../src/memory/codec/message-pack.js'
-import { encodeForCache, freeze } from '../../../support/cached-values.js'
-import { mutated } from '../mutate.js'
-import { Random } from '../random.js'
-import { isSame } from '../same.js'
-import { must, tried } from '../target.js'
-import { aValue, packed } from './valid-values.js'
-import type { Codec } from '../../../../src/base/types/group.js'
-import type { Target, Verdict } from '../target.js'
+import { bytes, json } from '../../../../src/memory/codec/built-in.ts'
+import { messagePack } from '../../../../src/memory/codec/message-pack.ts'
+import { encodeForCache, freeze } from '../../../support/cached-values.ts'
+import { mutated } from '../mutate.ts'
+import { Random } from '../random.ts'
+import { isSame } from '../same.ts'
+import { must, tried } from '../target.ts'
+import { aValue, packed } from './valid-values.ts'
+import type { Codec } from '../../../../src/base/types/group.ts'
+import type { Target, Verdict } from '../target.ts'
 
 const REFUSED = ['CodecError', 'ValueTooLargeError']
 /** What is decoded after each hostile value: all that a decoder might have been taught meanwhile. */

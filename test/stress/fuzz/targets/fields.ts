@@ -1,17 +1,17 @@
 // One frame, into each of what reads frames. What is read has to be written as the same bytes again: there is one way
 // to say a thing.
 
-import { FieldReader } from '../../../../src/rpc/wire/field-reader.js'
+import { FieldReader } from '../../../../src/rpc/wire/field-reader.ts'
 import {
   FrameType, HEAD_BYTES, LENGTH_BYTES, idOf, readBare, readFailure, readGet, readTrace, readValue
-} from '../../../../src/rpc/wire/frames.js'
-import { mutated } from '../mutate.js'
-import { VIOLATION, must, tried } from '../target.js'
-import { KINDS, NUMBERED, bytesOf, writeAnswer, writeRequest } from './valid-frames.js'
-import { readFrame, writeFrame } from '../../../../src/rpc/messages/message.js'
-import type { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
-import type { FrameBody } from '../../../../src/rpc/messages/message.js'
-import type { Target } from '../target.js'
+} from '../../../../src/rpc/wire/frames.ts'
+import { mutated } from '../mutate.ts'
+import { VIOLATION, must, tried } from '../target.ts'
+import { KINDS, NUMBERED, bytesOf, writeAnswer, writeRequest } from './valid-frames.ts'
+import { readFrame, writeFrame } from '../../../../src/rpc/messages/message.ts'
+import type { FrameWriter } from '../../../../src/rpc/wire/frame-writer.ts'
+import type { FrameBody } from '../../../../src/rpc/messages/message.ts'
+import type { Target } from '../target.ts'
 
 /** Reads a frame, and returns what writes it. */
 type Way = (frame: Buffer, id: number) => ((frames: FrameWriter) => void) | undefined

@@ -1,14 +1,14 @@
 // A stream of frames of all kinds, cut anywhere, into the reader of frames and what reads each of them.
 
-import { FrameSink } from '../../../support/frame-sink.js'
-import { idOf } from '../../../../src/rpc/wire/frames.js'
-import { allocatedBy } from '../memory.js'
-import { cut, mutated, shuffled } from '../mutate.js'
-import { VIOLATION, checkRefusal, must } from '../target.js'
-import { sent, writeAnswer, writeLong, writeRequest } from './valid-frames.js'
-import { restOf } from '../../../support/fake-stream.js'
-import type { Random } from '../random.js'
-import type { Target, Verdict } from '../target.js'
+import { FrameSink } from '../../../support/frame-sink.ts'
+import { idOf } from '../../../../src/rpc/wire/frames.ts'
+import { allocatedBy } from '../memory.ts'
+import { cut, mutated, shuffled } from '../mutate.ts'
+import { VIOLATION, checkRefusal, must } from '../target.ts'
+import { sent, writeAnswer, writeLong, writeRequest } from './valid-frames.ts'
+import { restOf } from '../../../support/fake-stream.ts'
+import type { Random } from '../random.ts'
+import type { Target, Verdict } from '../target.ts'
 
 /** Of what comes in; a buffer that grows is copied, and doubles. */
 const ALLOCATED_PER_BYTE = 4

@@ -1,18 +1,18 @@
 // The HTTP server: hostile clients, an origin that answers nonsense, and values that no HTTP server stored. By function
 // calls, and over a socket.
 
-import { createGroupcache } from '../../../../src/index.js'
+import { createGroupcache } from '../../../../src/index.ts'
 import { Readable } from 'node:stream'
-import { createApp } from '../../../../src/integrations/http-server/app.js'
-import { encodeEnvelope } from '../../../../src/integrations/http-server/envelope.js'
-import { serverSettings } from '../../../../src/integrations/http-server/options.js'
-import { mutated } from '../mutate.js'
-import { InvariantError, must } from '../target.js'
-import type { StandaloneGroupcache } from '../../../../src/index.js'
-import type { HttpApp } from '../../../../src/integrations/http-server/app.js'
-import type { AskOrigin } from '../../../../src/integrations/http-server/origin/request.js'
-import type { Random } from '../random.js'
-import type { Target, Verdict } from '../target.js'
+import { createApp } from '../../../../src/integrations/http-server/app.ts'
+import { encodeEnvelope } from '../../../../src/integrations/http-server/envelope.ts'
+import { serverSettings } from '../../../../src/integrations/http-server/options.ts'
+import { mutated } from '../mutate.ts'
+import { InvariantError, must } from '../target.ts'
+import type { StandaloneGroupcache } from '../../../../src/index.ts'
+import type { HttpApp } from '../../../../src/integrations/http-server/app.ts'
+import type { AskOrigin } from '../../../../src/integrations/http-server/origin/request.ts'
+import type { Random } from '../random.ts'
+import type { Target, Verdict } from '../target.ts'
 
 export interface ClientRequest {
   method: string

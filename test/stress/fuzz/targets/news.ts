@@ -1,18 +1,18 @@
 // News and tables of members that lie, into the membership of one node, in virtual time. Whatever is said, the node
 // itself stays present, and what it keeps stays within its bounds.
 
-import { MAX_INCARNATION, parseRecord, type MemberRecord } from '../../../../src/membership/member-record.js'
-import { isPresent } from '../../../../src/base/presence.js'
-import { newsTopic } from '../../../../src/rpc/news-topic.js'
-import { fakeLog } from '../../../support/fake-log.js'
-import { startMembership } from '../../../support/one-membership.js'
-import { mutated } from '../mutate.js'
-import { must } from '../target.js'
-import { IDS, aRecord, recordText } from './valid-records.js'
-import type { OneMembership } from '../../../support/one-membership.js'
+import { MAX_INCARNATION, parseRecord, type MemberRecord } from '../../../../src/membership/member-record.ts'
+import { isPresent } from '../../../../src/base/presence.ts'
+import { newsTopic } from '../../../../src/rpc/news-topic.ts'
+import { fakeLog } from '../../../support/fake-log.ts'
+import { startMembership } from '../../../support/one-membership.ts'
+import { mutated } from '../mutate.ts'
+import { must } from '../target.ts'
+import { IDS, aRecord, recordText } from './valid-records.ts'
+import type { OneMembership } from '../../../support/one-membership.ts'
 import type { GossipSub, GossipsubMessage } from '@libp2p/gossipsub'
-import type { Random } from '../random.js'
-import type { Target } from '../target.js'
+import type { Random } from '../random.ts'
+import type { Target } from '../target.ts'
 
 type Step =
   | { say: Uint8Array, author: string, type: string, topic: string }

@@ -1,15 +1,15 @@
 // Options of a node, of an HTTP server and of the command line that somebody mistyped.
 
-import { SERVE_FLAGS } from '../../../../src/base/config/flags.js'
-import { run } from '../../../../src/integrations/cli/run.js'
-import { serveOptions } from '../../../../src/integrations/cli/serve-options.js'
-import { INIT_OPTIONS, settingsOf } from '../../../../src/api/settings.js'
-import { serverSettings } from '../../../../src/integrations/http-server/options.js'
-import { must, tried } from '../target.js'
-import { aValue } from './valid-values.js'
-import { Random } from '../random.js'
-import type { HttpServerOptions } from '../../../../src/integrations/http-server/index.js'
-import type { Target, Verdict } from '../target.js'
+import { SERVE_FLAGS } from '../../../../src/base/config/flags.ts'
+import { run } from '../../../../src/integrations/cli/run.ts'
+import { serveOptions } from '../../../../src/integrations/cli/serve-options.ts'
+import { INIT_OPTIONS, settingsOf } from '../../../../src/api/settings.ts'
+import { serverSettings } from '../../../../src/integrations/http-server/options.ts'
+import { must, tried } from '../target.ts'
+import { aValue } from './valid-values.ts'
+import { Random } from '../random.ts'
+import type { HttpServerOptions } from '../../../../src/integrations/http-server/index.ts'
+import type { Target, Verdict } from '../target.ts'
 
 interface Input { kind: 'node' | 'door' | 'flags' | 'argv', seed: number }
 

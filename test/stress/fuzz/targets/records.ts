@@ -1,15 +1,15 @@
 // Bytes of the news topic and of tables, into what takes them for a member record, and what is done with the record
 // then.
 
-import { MAX_ADDRESSES, MAX_NAME_BYTES, MAX_RECORD_BYTES } from '../../../../src/util/constants.js'
-import { MAX_INCARNATION, isSameState, supersedes } from '../../../../src/membership/member-record.js'
-import { isPresent } from '../../../../src/base/presence.js'
-import { memberAddresses, parsePeerId } from '../../../../src/transport/addresses.js'
-import { decodeRecord, encodeRecord } from '../../../../src/rpc/wire/record-codec.js'
-import { mutated } from '../mutate.js'
-import { must } from '../target.js'
-import { recordText } from './valid-records.js'
-import type { Target } from '../target.js'
+import { MAX_ADDRESSES, MAX_NAME_BYTES, MAX_RECORD_BYTES } from '../../../../src/util/constants.ts'
+import { MAX_INCARNATION, isSameState, supersedes } from '../../../../src/membership/member-record.ts'
+import { isPresent } from '../../../../src/base/presence.ts'
+import { memberAddresses, parsePeerId } from '../../../../src/transport/addresses.ts'
+import { decodeRecord, encodeRecord } from '../../../../src/rpc/wire/record-codec.ts'
+import { mutated } from '../mutate.ts'
+import { must } from '../target.ts'
+import { recordText } from './valid-records.ts'
+import type { Target } from '../target.ts'
 
 export const records: Target<Uint8Array> = {
   name: 'records',

@@ -1,18 +1,18 @@
 // A whole requester with all kinds of requests open, answered by somebody who means harm.
 
-import { Cancellation } from '../../../../src/util/cancellation.js'
-import { PendingGet } from '../../../../src/rpc/asking/pending-get.js'
-import { INDEX_BITS } from '../../../../src/rpc/asking/pending-request.js'
-import { startAskingEnd } from '../../../support/asking-end.js'
-import { cut, mutated, shuffled } from '../mutate.js'
-import { InvariantError, checkRefusal, must } from '../target.js'
-import { KINDS, bytesOf, sent, writeAnswer } from './valid-frames.js'
-import { writeFrame } from '../../../../src/rpc/messages/message.js'
-import type { Value } from '../../../../src/rpc/wire/ask.js'
-import type { Requester } from '../../../../src/rpc/asking/requester.js'
-import type { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
-import type { Random } from '../random.js'
-import type { Target, Verdict } from '../target.js'
+import { Cancellation } from '../../../../src/util/cancellation.ts'
+import { PendingGet } from '../../../../src/rpc/asking/pending-get.ts'
+import { INDEX_BITS } from '../../../../src/rpc/asking/pending-request.ts'
+import { startAskingEnd } from '../../../support/asking-end.ts'
+import { cut, mutated, shuffled } from '../mutate.ts'
+import { InvariantError, checkRefusal, must } from '../target.ts'
+import { KINDS, bytesOf, sent, writeAnswer } from './valid-frames.ts'
+import { writeFrame } from '../../../../src/rpc/messages/message.ts'
+import type { Value } from '../../../../src/rpc/wire/ask.ts'
+import type { Requester } from '../../../../src/rpc/asking/requester.ts'
+import type { FrameWriter } from '../../../../src/rpc/wire/frame-writer.ts'
+import type { Random } from '../random.ts'
+import type { Target, Verdict } from '../target.ts'
 
 /** A get, or a question of one of KINDS. */
 type Asked = 'get' | { kind: number, question: unknown }

@@ -1,16 +1,16 @@
 // Frames as they should be, to begin with.
 
-import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
-import { FrameType, Status } from '../../../../src/rpc/wire/frames.js'
-import { done, writeFrame } from '../../../../src/rpc/messages/message.js'
-import { MISSED, STORE, type LiftRequest, type Hop } from '../../../../src/rpc/messages/invalidation.js'
-import { alive } from '../../../support/records.js'
-import { idOf } from '../../../support/sim/ids.js'
-import type { Ask } from '../../../../src/rpc/wire/ask.js'
-import type { Message } from '../../../../src/rpc/messages/message.js'
-import type { Announced, Removal, NewValue } from '../../../../src/base/removal.js'
-import type { Random } from '../random.js'
-import * as messages from '../../../../src/rpc/messages/all.js'
+import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.ts'
+import { FrameType, Status } from '../../../../src/rpc/wire/frames.ts'
+import { done, writeFrame } from '../../../../src/rpc/messages/message.ts'
+import { MISSED, STORE, type LiftRequest, type Hop } from '../../../../src/rpc/messages/invalidation.ts'
+import { alive } from '../../../support/records.ts'
+import { idOf } from '../../../support/sim/ids.ts'
+import type { Ask } from '../../../../src/rpc/wire/ask.ts'
+import type { Message } from '../../../../src/rpc/messages/message.ts'
+import type { Announced, Removal, NewValue } from '../../../../src/base/removal.ts'
+import type { Random } from '../random.ts'
+import * as messages from '../../../../src/rpc/messages/all.ts'
 
 const ASKS: readonly Ask[] = ['get', 'get', 'get', 'forwarded', 'moved', 'look', 'stale', 'make get']
 const HOPS: readonly Hop[] = ['owner', 'forwarded']

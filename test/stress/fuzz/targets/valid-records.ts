@@ -1,8 +1,8 @@
 // Member records as they should be, and what is not one.
 
-import type { MemberRecord } from '../../../../src/membership/member-record.js'
-import type { MemberState } from '../../../../src/base/types/group.js'
-import type { Random } from '../random.js'
+import type { MemberRecord } from '../../../../src/membership/member-record.ts'
+import type { MemberState } from '../../../../src/base/types/group.ts'
+import type { Random } from '../random.ts'
 
 /** Peer ids, written as they are. */
 export const IDS = [

@@ -1,7 +1,7 @@
 // Values to be encoded, and MessagePack that was written by somebody else: every type it has, extensions included, with
 // lengths that are lies at times.
 
-import type { Random } from '../random.js'
+import type { Random } from '../random.ts'
 
 const NAMES = [
   'a', 'b', 'id', '__proto__', 'constructor', 'prototype', 'toString', 'length', 'then', 'toJSON', '0', 'valueOf',

@@ -1,8 +1,8 @@
 // A frame of the multiplexer that announces 4 GiB, and is fed: the window of the stream is checked, but when it is
 // whole.
 
-import { MIB } from '../frames.js'
-import type { Attack } from '../attack.js'
+import { MIB } from '../frames.ts'
+import type { Attack } from '../attack.ts'
 
 const CHUNK = 256 * 1024
 

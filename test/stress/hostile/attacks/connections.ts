@@ -2,9 +2,9 @@
 
 import { multiaddr } from '@multiformats/multiaddr'
 import { connect } from 'node:net'
-import { MIB } from '../frames.js'
+import { MIB } from '../frames.ts'
 import type { ConnectionManager } from '@libp2p/interface-internal'
-import type { Attack, Target } from '../attack.js'
+import type { Attack, Target } from '../attack.ts'
 import type { Socket } from 'node:net'
 
 /**

@@ -1,8 +1,8 @@
 // Valid GETs without end, one behind the other, whether or not the answers have come.
 
-import { MIB, bytesOf, floodStream } from '../frames.js'
-import type { Attack } from '../attack.js'
-import { GROUP } from '../values.js'
+import { MIB, bytesOf, floodStream } from '../frames.ts'
+import type { Attack } from '../attack.ts'
+import { GROUP } from '../values.ts'
 
 const BATCH = 16
 

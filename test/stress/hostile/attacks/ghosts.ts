@@ -3,13 +3,13 @@
 
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
-import { MAX_MEMBERS } from '../../../../src/util/constants.js'
-import { encodeRecord } from '../../../../src/rpc/wire/record-codec.js'
-import { MIB } from '../frames.js'
-import { CLUSTER } from '../values.js'
+import { MAX_MEMBERS } from '../../../../src/util/constants.ts'
+import { encodeRecord } from '../../../../src/rpc/wire/record-codec.ts'
+import { MIB } from '../frames.ts'
+import { CLUSTER } from '../values.ts'
 import type { GossipSub } from '@libp2p/gossipsub'
-import type { MemberRecord } from '../../../../src/membership/member-record.js'
-import type { Attack, Target } from '../attack.js'
+import type { MemberRecord } from '../../../../src/membership/member-record.ts'
+import type { Attack, Target } from '../attack.ts'
 
 /** What this node would say of itself. */
 function ownRecord (target: Target): MemberRecord {

@@ -1,7 +1,7 @@
 // Pings of the multiplexer, each of which is answered, by one that reads nothing from its socket.
 
-import { MIB } from '../frames.js'
-import type { Attack } from '../attack.js'
+import { MIB } from '../frames.ts'
+import type { Attack } from '../attack.ts'
 
 const PINGS = 4_096
 

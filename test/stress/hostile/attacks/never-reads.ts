@@ -1,8 +1,8 @@
 // Asks for large values and never reads what comes.
 
-import { MIB, bytesOf, send } from '../frames.js'
-import { GROUP } from '../values.js'
-import type { Attack } from '../attack.js'
+import { MIB, bytesOf, send } from '../frames.ts'
+import { GROUP } from '../values.ts'
+import type { Attack } from '../attack.ts'
 
 export const neverReads: Attack = {
   name: 'large values never read',

@@ -1,9 +1,9 @@
 // Requests that stay open: of keys whose load never ends, with short keys and with the longest.
 
-import { MAX_KEY_BYTES } from '../../../../src/util/constants.js'
-import { MIB, bytesOf, floodStream } from '../frames.js'
-import { GROUP } from '../values.js'
-import type { Attack } from '../attack.js'
+import { MAX_KEY_BYTES } from '../../../../src/util/constants.ts'
+import { MIB, bytesOf, floodStream } from '../frames.ts'
+import { GROUP } from '../values.ts'
+import type { Attack } from '../attack.ts'
 
 const openRequests = (name: string, count: number, keyOf: (n: number) => string, bytes: number): Attack => ({
   name,

@@ -1,7 +1,7 @@
 // Streams opened without end, and none closed.
 
-import { MIB } from '../frames.js'
-import type { Attack } from '../attack.js'
+import { MIB } from '../frames.ts'
+import type { Attack } from '../attack.ts'
 
 const streamFlood = (name: string, protocol: 'rpc' | 'members'): Attack => ({
   name,

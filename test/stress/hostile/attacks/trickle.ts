@@ -1,7 +1,7 @@
 // A frame that never ends, a byte at a time; on a thousand streams where it is let.
 
-import { MIB, rawFrame, send } from '../frames.js'
-import type { Attack } from '../attack.js'
+import { MIB, rawFrame, send } from '../frames.ts'
+import type { Attack } from '../attack.ts'
 
 export const trickle: Attack = {
   name: 'a byte at a time',

@@ -1,8 +1,8 @@
 // Frames of 64 MiB that come in parts, of which the last ones never come; on more streams than there may be.
 
-import { MAX_FRAME_BYTES, PIECE_BYTES } from '../../../../src/rpc/wire/frames.js'
-import { MIB, rawFrame, send } from '../frames.js'
-import type { Attack } from '../attack.js'
+import { MAX_FRAME_BYTES, PIECE_BYTES } from '../../../../src/rpc/wire/frames.ts'
+import { MIB, rawFrame, send } from '../frames.ts'
+import type { Attack } from '../attack.ts'
 
 /** Of each frame, as far as it comes. */
 const PIECES = Math.floor(16 * MIB / PIECE_BYTES)

@@ -1,9 +1,9 @@
 // Frames that are none, and whatever else ends a stream at once: on a new stream, and a new connection, again and
 // again.
 
-import { bytesOf, floodStream, MIB, rawFrame } from '../frames.js'
-import type { Attack } from '../attack.js'
-import { GROUP } from '../values.js'
+import { bytesOf, floodStream, MIB, rawFrame } from '../frames.ts'
+import type { Attack } from '../attack.ts'
+import { GROUP } from '../values.ts'
 
 const violation = (name: string, bytes: () => Uint8Array): Attack => ({
   name,

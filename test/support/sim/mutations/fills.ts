@@ -1,13 +1,13 @@
 // Mutations of the safeguards of fills. The random runs of ../fills.ts must find each of them.
 
-import { CacheGroup } from '../../../../src/group/cache-group.js'
-import { GroupReader } from '../../../../src/group/gets/group-reader.js'
-import { GroupState } from '../../../../src/group/group-state.js'
-import { EvictedCopies } from '../../../../src/invalidation/fills/evicted-copies.js'
-import { IS_MEMBER, NEW_OWNERS, REPLICATE } from '../../../../src/rpc/messages/invalidation.js'
-import { Peer } from '../../../../src/rpc/peer.js'
-import { FillPeriod } from '../../../../src/transfer/fill-period.js'
-import { all, nothing, patch } from '../../patch.js'
+import { CacheGroup } from '../../../../src/group/cache-group.ts'
+import { GroupReader } from '../../../../src/group/gets/group-reader.ts'
+import { GroupState } from '../../../../src/group/group-state.ts'
+import { EvictedCopies } from '../../../../src/invalidation/fills/evicted-copies.ts'
+import { IS_MEMBER, NEW_OWNERS, REPLICATE } from '../../../../src/rpc/messages/invalidation.ts'
+import { Peer } from '../../../../src/rpc/peer.ts'
+import { FillPeriod } from '../../../../src/transfer/fill-period.ts'
+import { all, nothing, patch } from '../../patch.ts'
 
 /** A series of freezes counts as one absence, and an owner that has joined during it is never met. */
 function dropAfterAnyJoin (): () => void {

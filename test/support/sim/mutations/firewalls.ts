@@ -1,10 +1,10 @@
 // Mutations of the safeguards for members that cannot reach each other.
 
-import { Reachability } from '../../../../src/membership/reachability.js'
-import { Relay } from '../../../../src/rpc/connections/relay.js'
-import { patch } from '../../patch.js'
-import * as firewalls from '../scenarios/firewalls.js'
-import type { Mutation } from '../scenario.js'
+import { Reachability } from '../../../../src/membership/reachability.ts'
+import { Relay } from '../../../../src/rpc/connections/relay.ts'
+import { patch } from '../../patch.ts'
+import * as firewalls from '../scenarios/firewalls.ts'
+import type { Mutation } from '../scenario.ts'
 
 /** What the others say of a member that this one cannot reach is not listened to. */
 function believesFirewalls (): () => void {

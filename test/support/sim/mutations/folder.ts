@@ -1,15 +1,15 @@
 // Mutations of the safeguards for the folder on disk.
 
-import { RemovalLog } from '../../../../src/invalidation/removal-log.js'
-import { isLeft } from '../../../../src/transfer/folder/names.js'
-import { SavedValues } from '../../../../src/transfer/folder/saved-values.js'
-import { Judge, Removed } from '../../../../src/transfer/folder/runs.js'
-import { SealedWriter } from '../../../../src/transfer/folder/sealed-file.js'
-import { SimMachine } from '../sim-machine.js'
-import { MemoryStorage } from '../../memory-storage.js'
-import { all, nothing, patch } from '../../patch.js'
-import * as folder from '../scenarios/folder.js'
-import type { Mutation } from '../scenario.js'
+import { RemovalLog } from '../../../../src/invalidation/removal-log.ts'
+import { isLeft } from '../../../../src/transfer/folder/names.ts'
+import { SavedValues } from '../../../../src/transfer/folder/saved-values.ts'
+import { Judge, Removed } from '../../../../src/transfer/folder/runs.ts'
+import { SealedWriter } from '../../../../src/transfer/folder/sealed-file.ts'
+import { SimMachine } from '../sim-machine.ts'
+import { MemoryStorage } from '../../memory-storage.ts'
+import { all, nothing, patch } from '../../patch.ts'
+import * as folder from '../scenarios/folder.ts'
+import type { Mutation } from '../scenario.ts'
 
 export const mutations: readonly Mutation[] = [
   {

@@ -1,16 +1,16 @@
 // Mutations of the safeguards for loads and turns.
 
-import { GroupMemory } from '../../../../src/memory/group-memory.js'
-import { Flight, Flights } from '../../../../src/group/flights.js'
-import { Retries } from '../../../../src/group/gets/retries.js'
-import { StreamTurns } from '../../../../src/rpc/turns.js'
-import { LoadSteps } from '../../../../src/group/loads/load-steps.js'
-import { FallbackLease } from '../../../../src/memory/lease.js'
-import { Loader } from '../../../../src/group/loads/loader.js'
-import { all, nothing, patch } from '../../patch.js'
-import * as loads from '../scenarios/loads.js'
-import { barsNoKeys } from './removals.js'
-import type { Mutation } from '../scenario.js'
+import { GroupMemory } from '../../../../src/memory/group-memory.ts'
+import { Flight, Flights } from '../../../../src/group/flights.ts'
+import { Retries } from '../../../../src/group/gets/retries.ts'
+import { StreamTurns } from '../../../../src/rpc/turns.ts'
+import { LoadSteps } from '../../../../src/group/loads/load-steps.ts'
+import { FallbackLease } from '../../../../src/memory/lease.ts'
+import { Loader } from '../../../../src/group/loads/loader.ts'
+import { all, nothing, patch } from '../../patch.ts'
+import * as loads from '../scenarios/loads.ts'
+import { barsNoKeys } from './removals.ts'
+import type { Mutation } from '../scenario.ts'
 
 /** What callers make stays to be joined, whatever is removed. */
 function joinsRemoved (): () => void {

@@ -1,11 +1,11 @@
 // Mutations of the safeguards for faults that overlap.
 
-import { Applier } from '../../../../src/invalidation/applier.js'
-import { RemovalLog } from '../../../../src/invalidation/removal-log.js'
-import { TransferGroup } from '../../../../src/transfer/transfer-group.js'
-import { all, patch } from '../../patch.js'
-import * as overlaps from '../scenarios/overlaps.js'
-import type { Mutation } from '../scenario.js'
+import { Applier } from '../../../../src/invalidation/applier.ts'
+import { RemovalLog } from '../../../../src/invalidation/removal-log.ts'
+import { TransferGroup } from '../../../../src/transfer/transfer-group.ts'
+import { all, patch } from '../../patch.ts'
+import * as overlaps from '../scenarios/overlaps.ts'
+import type { Mutation } from '../scenario.ts'
 
 export const mutations: readonly Mutation[] = [
   {

@@ -1,11 +1,11 @@
 // Mutations of the rules of the quorum.
 
-import { CatchUp } from '../../../../src/invalidation/catch-up/catch-up.js'
-import { ReadFence } from '../../../../src/invalidation/catch-up/read-fence.js'
-import { Voter } from '../../../../src/invalidation/quorum/voter.js'
-import { nothing, patch } from '../../patch.js'
-import * as quorum from '../scenarios/quorum.js'
-import type { Mutation } from '../scenario.js'
+import { CatchUp } from '../../../../src/invalidation/catch-up/catch-up.ts'
+import { ReadFence } from '../../../../src/invalidation/catch-up/read-fence.ts'
+import { Voter } from '../../../../src/invalidation/quorum/voter.ts'
+import { nothing, patch } from '../../patch.ts'
+import * as quorum from '../scenarios/quorum.ts'
+import type { Mutation } from '../scenario.ts'
 
 export const mutations: readonly Mutation[] = [
   {

@@ -1,15 +1,15 @@
 // Mutations of the safeguards for values that move between members.
 
-import { Eviction } from '../../../../src/memory/eviction.js'
-import { GroupMemory } from '../../../../src/memory/group-memory.js'
-import { MovingLease } from '../../../../src/memory/lease.js'
-import { CatchUp } from '../../../../src/invalidation/catch-up/catch-up.js'
-import { RemovalCheck } from '../../../../src/transfer/removal-check.js'
-import { ReplicaLeases } from '../../../../src/transfer/replica-leases.js'
-import { all, nothing, patch } from '../../patch.js'
-import * as transfers from '../scenarios/transfers.js'
-import type { Role } from '../../../../src/memory/entry-table.js'
-import type { Mutation } from '../scenario.js'
+import { Eviction } from '../../../../src/memory/eviction.ts'
+import { GroupMemory } from '../../../../src/memory/group-memory.ts'
+import { MovingLease } from '../../../../src/memory/lease.ts'
+import { CatchUp } from '../../../../src/invalidation/catch-up/catch-up.ts'
+import { RemovalCheck } from '../../../../src/transfer/removal-check.ts'
+import { ReplicaLeases } from '../../../../src/transfer/replica-leases.ts'
+import { all, nothing, patch } from '../../patch.ts'
+import * as transfers from '../scenarios/transfers.ts'
+import type { Role } from '../../../../src/memory/entry-table.ts'
+import type { Mutation } from '../scenario.ts'
 
 /** Removals pass over the entries of one role. */
 function removalsSpare (role: Role): () => void {

@@ -1,12 +1,12 @@
 // Mutations of the safeguards for writes that nobody awaits.
 
-import { OpenWrites } from '../../../../src/invalidation/writes/open-writes.js'
-import { PendingSet } from '../../../../src/invalidation/writes/pending-set.js'
-import { ClusterWriter } from '../../../../src/invalidation/writes/writer.js'
-import { Setter } from '../../../../src/invalidation/writes/setter.js'
-import { all, nothing, patch } from '../../patch.js'
-import type { Mutation } from '../scenario.js'
-import * as writes from '../scenarios/writes.js'
+import { OpenWrites } from '../../../../src/invalidation/writes/open-writes.ts'
+import { PendingSet } from '../../../../src/invalidation/writes/pending-set.ts'
+import { ClusterWriter } from '../../../../src/invalidation/writes/writer.ts'
+import { Setter } from '../../../../src/invalidation/writes/setter.ts'
+import { all, nothing, patch } from '../../patch.ts'
+import type { Mutation } from '../scenario.ts'
+import * as writes from '../scenarios/writes.ts'
 
 function removalsWaitForSets (): () => void {
   const lastSets = new WeakMap<ClusterWriter, Promise<unknown>>()

@@ -1,7 +1,7 @@
 // Scenarios in which a firewall refuses connections, which looks like the death of a process.
 
-import { MOMENT, SETTLED } from '../scenario.js'
-import type { Process, Scenario, World } from '../scenario.js'
+import { MOMENT, SETTLED } from '../scenario.ts'
+import type { Process, Scenario, World } from '../scenario.ts'
 
 /**
  * 1. A member has a copy; 2. a firewall refuses between it and the owner, with `more` faults; 3. the key is removed.

@@ -1,9 +1,9 @@
 // Scenarios in which a value in a folder becomes stale while the process that wrote it is not running.
 
-import { REMOVALS_KEPT_FOR } from '../../../../src/util/time-windows.js'
-import { SETTLED } from '../scenario.js'
-import type { Scenario, World } from '../scenario.js'
-import type { SimMachine } from '../sim-machine.js'
+import { REMOVALS_KEPT_FOR } from '../../../../src/util/time-windows.ts'
+import { SETTLED } from '../scenario.ts'
+import type { Scenario, World } from '../scenario.ts'
+import type { SimMachine } from '../sim-machine.ts'
 
 const TTL = 60_000
 

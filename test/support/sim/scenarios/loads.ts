@@ -1,7 +1,7 @@
 // Scenarios in which a removal meets a load, or a value that may be served while it is reloaded.
 
-import { MOMENT, SETTLED } from '../scenario.js'
-import type { Process, Scenario } from '../scenario.js'
+import { MOMENT, SETTLED } from '../scenario.ts'
+import type { Process, Scenario } from '../scenario.ts'
 
 /** 1. A load begins; 2. its key is changed; 3. another get begins; 4. the load ends, with the value from before 2. */
 function changeDuringLoad (change: (process: Process, keys: string[]) => Promise<void>): Scenario {

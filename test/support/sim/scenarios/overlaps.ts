@@ -1,7 +1,7 @@
 // Scenarios in which a freeze overlaps with a join or a late message.
 
-import { REPLICATE } from '../../../../src/rpc/messages/invalidation.js'
-import { MOMENT, SETTLED, type Scenario } from '../scenario.js'
+import { REPLICATE } from '../../../../src/rpc/messages/invalidation.ts'
+import { MOMENT, SETTLED, type Scenario } from '../scenario.ts'
 
 /**
  * 1. An owner with replicas freezes.

@@ -1,7 +1,7 @@
 // Scenarios in which a partition separates members that have the option `quorum`.
 
-import { MOMENT, SETTLED } from '../scenario.js'
-import type { Scenario } from '../scenario.js'
+import { MOMENT, SETTLED } from '../scenario.ts'
+import type { Scenario } from '../scenario.ts'
 
 /** 1. An owner is cut off; 2. the majority removes its keys; 3. a caller at the owner asks for them. */
 export const minorityReads: Scenario = {

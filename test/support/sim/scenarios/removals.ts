@@ -1,9 +1,9 @@
 // Scenarios in which a removal has to reach a member that is slow, frozen, cut off or new.
 
-import { CATCH_UP } from '../../../../src/rpc/messages/invalidation.js'
-import { LEASE } from '../../../../src/util/time-windows.js'
-import { MOMENT, SETTLED } from '../scenario.js'
-import type { Process, Scenario, World } from '../scenario.js'
+import { CATCH_UP } from '../../../../src/rpc/messages/invalidation.ts'
+import { LEASE } from '../../../../src/util/time-windows.ts'
+import { MOMENT, SETTLED } from '../scenario.ts'
+import type { Process, Scenario, World } from '../scenario.ts'
 
 /** 1. A member has a copy; 2. the key is removed, and the notification to that member is late. */
 export const lateNotification: Scenario = {

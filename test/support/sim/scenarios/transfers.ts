@@ -1,10 +1,10 @@
 // Scenarios in which a removal meets a value on its way to a new owner or to a replica.
 
-import { BAR, CATCH_UP } from '../../../../src/rpc/messages/invalidation.js'
-import { REPLICA_DELAY } from '../../../../src/util/constants.js'
-import { CATCH_UP_TIMEOUT } from '../../../../src/util/time-windows.js'
-import { MOMENT, SETTLED } from '../scenario.js'
-import type { Process, Scenario, World } from '../scenario.js'
+import { BAR, CATCH_UP } from '../../../../src/rpc/messages/invalidation.ts'
+import { REPLICA_DELAY } from '../../../../src/util/constants.ts'
+import { CATCH_UP_TIMEOUT } from '../../../../src/util/time-windows.ts'
+import { MOMENT, SETTLED } from '../scenario.ts'
+import type { Process, Scenario, World } from '../scenario.ts'
 
 /** Milliseconds within which an owner has sent its replicas. */
 const REPLICATED = 1_000

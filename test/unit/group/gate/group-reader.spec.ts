@@ -1,9 +1,9 @@
 import { expect } from 'chai'
 import { tracingChannel } from 'node:diagnostics_channel'
 import { mock } from 'node:test'
-import { Peer } from '../../../../src/rpc/peer.js'
-import { MAX_BATCH_KEYS } from '../../../../src/util/constants.js'
-import { sharedCluster, useVirtualTime } from '../../../support/virtual-cluster.js'
+import { Peer } from '../../../../src/rpc/peer.ts'
+import { MAX_BATCH_KEYS } from '../../../../src/util/constants.ts'
+import { sharedCluster, useVirtualTime } from '../../../support/virtual-cluster.ts'
 
 /** Gets `count` keys of another member in one tick. @returns the number of keys in each request */
 async function requestsFor (count: number): Promise<number[]> {

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { command } from '../../../support/cli.js'
+import { command } from '../../../support/cli.ts'
 
 const CLUSTER = '0123456789abcdef'
 

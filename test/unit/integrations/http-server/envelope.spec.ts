@@ -3,8 +3,8 @@
 import { expect } from 'chai'
 import {
   EnvelopeError, decodeEnvelope, encodeEnvelope, envelopeTimes
-} from '../../../../src/integrations/http-server/envelope.js'
-import type { Envelope } from '../../../../src/integrations/http-server/envelope.js'
+} from '../../../../src/integrations/http-server/envelope.ts'
+import type { Envelope } from '../../../../src/integrations/http-server/envelope.ts'
 
 const GOOD: Envelope = {
   status: 200,

@@ -1,7 +1,7 @@
 // What an origin's headers say, as a table: RFC 9111, RFC 5861 and RFC 9213.
 
 import { expect } from 'chai'
-import { freshnessOf, parseCacheControl, parseDate } from '../../../../src/integrations/http-server/origin/freshness.js'
+import { freshnessOf, parseCacheControl, parseDate } from '../../../../src/integrations/http-server/origin/freshness.ts'
 
 const DEFAULTS = { ttl: 60_000, negativeTtl: 10_000, staleWhileRevalidate: 7_000, staleIfError: 8_000 }
 const NOW = Date.parse('2026-01-01T00:00:00Z')

@@ -2,14 +2,14 @@ import { expect } from 'chai'
 import { readFileSync } from 'node:fs'
 import {
   HELP, groupFindings, memberFindings, warning
-} from '../../../../src/integrations/http-server/dashboard/health.js'
-import { steadyVerdict } from '../../../../src/integrations/http-server/dashboard/steady-verdict.js'
-import { verdictOf } from '../../../../src/integrations/http-server/dashboard/verdict.js'
-import { NO_FIGURES } from '../../../support/group-figures.js'
+} from '../../../../src/integrations/http-server/dashboard/health.ts'
+import { steadyVerdict } from '../../../../src/integrations/http-server/dashboard/steady-verdict.ts'
+import { verdictOf } from '../../../../src/integrations/http-server/dashboard/verdict.ts'
+import { NO_FIGURES } from '../../../support/group-figures.ts'
 import type {
   Finding, GroupTotal, MemberFacts, MemberMeasurements
-} from '../../../../src/integrations/http-server/dashboard/health.js'
-import type { ClusterFacts, Verdict } from '../../../../src/integrations/http-server/dashboard/verdict.js'
+} from '../../../../src/integrations/http-server/dashboard/health.ts'
+import type { ClusterFacts, Verdict } from '../../../../src/integrations/http-server/dashboard/verdict.ts'
 
 function member (
   name: string,

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { History, rounded } from '../../../../src/integrations/http-server/dashboard/history.js'
-import { Waits } from '../../../../src/usage/waits.js'
-import { NO_FIGURES } from '../../../support/group-figures.js'
-import type { Figures } from '../../../../src/usage/figures.js'
+import { History, rounded } from '../../../../src/integrations/http-server/dashboard/history.ts'
+import { Waits } from '../../../../src/usage/waits.ts'
+import { NO_FIGURES } from '../../../support/group-figures.ts'
+import type { Figures } from '../../../../src/usage/figures.ts'
 
 /** Half of the gets were hits. */
 const figuresOf = (gets: number, more: object): Figures =>

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { timelineOf, type ReceivedNews } from '../../../../src/integrations/http-server/dashboard/timeline.js'
+import { timelineOf, type ReceivedNews } from '../../../../src/integrations/http-server/dashboard/timeline.ts'
 import { describe as textOf } from '../../../../src/integrations/http-server/page/events.js'
 
 /** @param report - a member's events, as `KIND NAME SECONDS-AGO, …` */

@@ -1,8 +1,8 @@
 // The memory that many thousands of removals leave behind.
 
 import { expect } from 'chai'
-import { heldMemory } from '../../../stress/fuzz/memory.js'
-import { fixture } from '../fixture.js'
+import { heldMemory } from '../../../stress/fuzz/memory.ts'
+import { fixture } from '../fixture.ts'
 
 describe('a removal', () => {
   it('retains no memory after it has completed', async () => {

@@ -1,9 +1,9 @@
 import { expect } from 'chai'
-import { Scenario, allSee } from '../../../support/membership-sim/scenario.js'
-import { countTraffic } from '../../../support/membership-sim/traffic.js'
-import { SEEDS } from '../../../support/seeds.js'
-import { TIMINGS } from '../../../../src/membership/timings.js'
-import type { SimProcess } from '../../../support/membership-sim/sim-process.js'
+import { Scenario, allSee } from '../../../support/membership-sim/scenario.ts'
+import { countTraffic } from '../../../support/membership-sim/traffic.ts'
+import { SEEDS } from '../../../support/seeds.ts'
+import { TIMINGS } from '../../../../src/membership/timings.ts'
+import type { SimProcess } from '../../../support/membership-sim/sim-process.ts'
 
 const { probeTimeout, suspicionMin, suspicionMax, probeInterval } = TIMINGS.lan
 /** Until one that is silent has been given up by all: probed, suspected, given its time, and probed once more. */

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
-import { freeze, shareDates as shareDatesOf } from '../../../../src/memory/freeze.js'
+import { freeze, shareDates as shareDatesOf } from '../../../../src/memory/freeze.ts'
 
 describe('freeze()', () => {
   it('says when a value, or some part of it, cannot be frozen', () => {

@@ -2,9 +2,9 @@
 // other samples would once in a while be above any limit.
 
 import { expect } from 'chai'
-import { SLOTS, HashRing, hash32 } from '../../../../src/ring/hash-ring.js'
-import { keyFamilies, memberNames } from '../../../support/key-families.js'
-import type { Family } from '../../../support/key-families.js'
+import { SLOTS, HashRing, hash32 } from '../../../../src/ring/hash-ring.ts'
+import { keyFamilies, memberNames } from '../../../support/key-families.ts'
+import type { Family } from '../../../support/key-families.ts'
 
 const SEED = 20_240_601
 const KEYS = 100_000

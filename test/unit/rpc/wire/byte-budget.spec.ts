@@ -2,17 +2,17 @@
 // wants.
 
 import { expect } from 'chai'
-import { OverloadedError } from '../../../../src/base/errors.js'
-import { ByteBudget } from '../../../../src/rpc/wire/byte-budget.js'
-import { OVER_BUDGET, PartAssembler } from '../../../../src/rpc/wire/part-assembler.js'
-import { FrameSink } from '../../../support/frame-sink.js'
-import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
-import { FrameType, HEAD_BYTES, PIECE_BYTES, Status, idOf } from '../../../../src/rpc/wire/frames.js'
-import { startAnsweringEnd } from '../../../support/answering-end.js'
-import { plain } from '../../../support/asking-end.js'
-import { settled } from '../../../support/fake-clock.js'
-import { allOf, written } from '../../../support/fake-stream.js'
-import { until } from '../../../support/until.js'
+import { OverloadedError } from '../../../../src/base/errors.ts'
+import { ByteBudget } from '../../../../src/rpc/wire/byte-budget.ts'
+import { OVER_BUDGET, PartAssembler } from '../../../../src/rpc/wire/part-assembler.ts'
+import { FrameSink } from '../../../support/frame-sink.ts'
+import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.ts'
+import { FrameType, HEAD_BYTES, PIECE_BYTES, Status, idOf } from '../../../../src/rpc/wire/frames.ts'
+import { startAnsweringEnd } from '../../../support/answering-end.ts'
+import { plain } from '../../../support/asking-end.ts'
+import { settled } from '../../../support/fake-clock.ts'
+import { allOf, written } from '../../../support/fake-stream.ts'
+import { until } from '../../../support/until.ts'
 
 const MIB = 1024 * 1024
 const large = (mib: number): ReturnType<typeof plain> => plain(new Uint8Array(mib * MIB))

@@ -2,16 +2,16 @@
 
 import { expect } from 'chai'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { LEASE } from '../../../../src/util/time-windows.js'
-import { FrameType, PIECE_BYTES } from '../../../../src/rpc/wire/frames.js'
-import { startAnsweringEnd } from '../../../support/answering-end.js'
-import { plain, startAskingEnd } from '../../../support/asking-end.js'
-import { settled } from '../../../support/fake-clock.js'
-import { written } from '../../../support/fake-stream.js'
-import { getOn } from '../../../support/get-on.js'
-import { until } from '../../../support/until.js'
-import { DONE, writeFrame } from '../../../../src/rpc/messages/message.js'
-import { PING } from '../../../../src/rpc/messages/cluster.js'
+import { LEASE } from '../../../../src/util/time-windows.ts'
+import { FrameType, PIECE_BYTES } from '../../../../src/rpc/wire/frames.ts'
+import { startAnsweringEnd } from '../../../support/answering-end.ts'
+import { plain, startAskingEnd } from '../../../support/asking-end.ts'
+import { settled } from '../../../support/fake-clock.ts'
+import { written } from '../../../support/fake-stream.ts'
+import { getOn } from '../../../support/get-on.ts'
+import { until } from '../../../support/until.ts'
+import { DONE, writeFrame } from '../../../../src/rpc/messages/message.ts'
+import { PING } from '../../../../src/rpc/messages/cluster.ts'
 
 const PARTS = 10
 const large = (seed = 1): Buffer => Buffer.alloc(PARTS * PIECE_BYTES - 10, seed)

@@ -1,19 +1,19 @@
 // Frames that travel in parts, from the writer to the reader.
 
 import { expect } from 'chai'
-import { MAX_LONG_BYTES } from '../../../../src/util/constants.js'
-import { OverloadedError, ProtocolViolationError } from '../../../../src/base/errors.js'
-import { ByteBudget } from '../../../../src/rpc/wire/byte-budget.js'
-import { PartAssembler } from '../../../../src/rpc/wire/part-assembler.js'
-import { FrameSink } from '../../../support/frame-sink.js'
-import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
+import { MAX_LONG_BYTES } from '../../../../src/util/constants.ts'
+import { OverloadedError, ProtocolViolationError } from '../../../../src/base/errors.ts'
+import { ByteBudget } from '../../../../src/rpc/wire/byte-budget.ts'
+import { PartAssembler } from '../../../../src/rpc/wire/part-assembler.ts'
+import { FrameSink } from '../../../support/frame-sink.ts'
+import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.ts'
 import {
   FrameType, HEAD_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, readValue
-} from '../../../../src/rpc/wire/frames.js'
-import { plain, withoutLease } from '../../../support/asking-end.js'
-import { allOf, framesIn } from '../../../support/fake-stream.js'
-import { DONE, writeFrame } from '../../../../src/rpc/messages/message.js'
-import { STORE } from '../../../../src/rpc/messages/invalidation.js'
+} from '../../../../src/rpc/wire/frames.ts'
+import { plain, withoutLease } from '../../../support/asking-end.ts'
+import { allOf, framesIn } from '../../../support/fake-stream.ts'
+import { DONE, writeFrame } from '../../../../src/rpc/messages/message.ts'
+import { STORE } from '../../../../src/rpc/messages/invalidation.ts'
 
 /** So many bytes that a piece in the wrong place shows. */
 const content = (length: number, seed = 0): Buffer =>

@@ -1,12 +1,12 @@
 // A fixed sample of the fuzzer's cases for the parsers of the protocol. `npm run fuzz` tries millions.
 
 import { expect } from 'chai'
-import { Random } from '../../../stress/fuzz/random.js'
-import { fields } from '../../../stress/fuzz/targets/fields.js'
-import { frames } from '../../../stress/fuzz/targets/frames.js'
-import { records } from '../../../stress/fuzz/targets/records.js'
-import { SEED } from '../../../support/seeds.js'
-import type { Target } from '../../../stress/fuzz/target.js'
+import { Random } from '../../../stress/fuzz/random.ts'
+import { fields } from '../../../stress/fuzz/targets/fields.ts'
+import { frames } from '../../../stress/fuzz/targets/frames.ts'
+import { records } from '../../../stress/fuzz/targets/records.ts'
+import { SEED } from '../../../support/seeds.ts'
+import type { Target } from '../../../stress/fuzz/target.ts'
 
 const CASES: Array<[title: string, target: Target, count: number]> = [
   ['a frame is refused as a protocol violation, or encodes back to the same bytes', fields, 3_000],

@@ -3,8 +3,8 @@ import { spawnSync } from 'node:child_process'
 import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { diskStorage } from '../../../../src/transfer/folder/disk.js'
-import { rejection } from '../../../support/thrown.js'
+import { diskStorage } from '../../../../src/transfer/folder/disk.ts'
+import { rejection } from '../../../support/thrown.ts'
 
 describe('a folder on disk', () => {
   let folder: string

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import { MISSED_MARGIN } from '../../../../src/util/time-windows.js'
-import { elapsedSince, isTimeLost, Judge, Removed } from '../../../../src/transfer/folder/runs.js'
-import type { EndedRun, Run } from '../../../../src/transfer/folder/runs.js'
+import { MISSED_MARGIN } from '../../../../src/util/time-windows.ts'
+import { elapsedSince, isTimeLost, Judge, Removed } from '../../../../src/transfer/folder/runs.ts'
+import type { EndedRun, Run } from '../../../../src/transfer/folder/runs.ts'
 
 const HOUR = 3_600_000
 

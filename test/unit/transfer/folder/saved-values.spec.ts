@@ -1,12 +1,12 @@
 import { expect } from 'chai'
-import { pause } from '../../../../src/util/clock.js'
-import { FOLDER_PATIENCE, FOLDER_WINDOW } from '../../../../src/util/constants.js'
-import { SavedValues } from '../../../../src/transfer/folder/saved-values.js'
-import { FakeClock } from '../../../support/fake-clock.js'
-import { MemoryStorage } from '../../../support/memory-storage.js'
-import { all, patch } from '../../../support/patch.js'
-import { rejection } from '../../../support/thrown.js'
-import type { Announced } from '../../../../src/base/removal.js'
+import { pause } from '../../../../src/util/clock.ts'
+import { FOLDER_PATIENCE, FOLDER_WINDOW } from '../../../../src/util/constants.ts'
+import { SavedValues } from '../../../../src/transfer/folder/saved-values.ts'
+import { FakeClock } from '../../../support/fake-clock.ts'
+import { MemoryStorage } from '../../../support/memory-storage.ts'
+import { all, patch } from '../../../support/patch.ts'
+import { rejection } from '../../../support/thrown.ts'
+import type { Announced } from '../../../../src/base/removal.ts'
 
 const HOUR = 3_600_000
 

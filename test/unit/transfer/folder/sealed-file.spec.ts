@@ -1,9 +1,9 @@
 import { expect } from 'chai'
 import { deserialize, serialize } from 'node:v8'
-import { readSealed, SealedWriter } from '../../../../src/transfer/folder/sealed-file.js'
-import { MemoryStorage } from '../../../support/memory-storage.js'
-import { rejection } from '../../../support/thrown.js'
-import type { FolderKey } from '../../../../src/transfer/folder/sealed-file.js'
+import { readSealed, SealedWriter } from '../../../../src/transfer/folder/sealed-file.ts'
+import { MemoryStorage } from '../../../support/memory-storage.ts'
+import { rejection } from '../../../support/thrown.ts'
+import type { FolderKey } from '../../../../src/transfer/folder/sealed-file.ts'
 
 const KEY: FolderKey = { id: 'ab12', material: new Uint8Array(32).fill(7) }
 const OTHER: FolderKey = { id: 'cd34', material: new Uint8Array(32).fill(8) }
