@@ -144,7 +144,7 @@ export class GroupHandle<V> implements Group<V> {
   async #getByKey (key: string, wait?: WaitOptions, report?: GetReport): Promise<V> {
     const make: Maker<V>['make'] = (context, unshare) =>
       (this.#group.settings.memoized as MemoizedFunction<V>).runByKey(key, context, unshare)
-    return this.#getOrMake(this.#group.sharedSpelling(key), () => ({ make, makeInBackground: make }), wait, report)
+    return this.#getOrMake(key, () => ({ make, makeInBackground: make }), wait, report)
   }
 
   /** Gets a key, fills in `report`, and publishes a trace if gets are traced. */
@@ -280,7 +280,7 @@ export class GroupHandle<V> implements Group<V> {
 
   /** @param bulk - see {@link ClusterWriter.set} */
   async #set (key: string, value: V, options: SetOptions = {}, bulk?: Bulk): Promise<void> {
-    key = this.#group.sharedSpelling(storedKey(key, this.#group))
+    key = storedKey(key, this.#group)
     checkOptions(options, SET_OPTIONS)
     const { name: group, encoder, peers } = this.#group
     const { ttl, tags } = valueOptions(this.#group, key, options)

@@ -39,18 +39,13 @@ export class KeyEncoder {
   hasSeenSignal = false
   /** The class of an argument of the last call that its key does not identify. Such a call must not be cached. */
   ambiguousClass: string | undefined
-  /** While a member of 0.7 is present, keys are written as it writes them: default ones with sorted properties. */
-  peers = { hasMetPreviousRelease: false }
   readonly #name: string
-  readonly #isCustom: boolean
   /** The source text of each class that was seen, by its name, which is all that a key has of it. */
   readonly #classes = new Map<string, string>()
   /** The digests of this call's long parts: a structure that shares parts may be exponentially larger than it seems. */
   #digests: WeakMap<object, string> | undefined
 
-  /** @param isCustom - it encodes the results of the option `key` */
-  constructor (name: string, isCustom = false) {
-    this.#isCustom = isCustom
+  constructor (name: string) {
     this.#name = name
   }
 
@@ -75,11 +70,7 @@ export class KeyEncoder {
       }
     }
     // the encoding escapes lone surrogates, so a short key needs no further check
-    return key.length * 3 <= MAX_KEY_BYTES ? key : this.#shortened(key)
-  }
-
-  #shortened (text: string): string {
-    return this.peers.hasMetPreviousRelease ? shortened(text) : shortenedCall(text)
+    return key.length * 3 <= MAX_KEY_BYTES ? key : shortenedCall(key)
   }
 
   #isSignal (value: unknown): boolean {
@@ -98,7 +89,7 @@ export class KeyEncoder {
     if (depth === MAX_DEPTH) throw new Unidentifiable(`a circular structure, or one of more than ${MAX_DEPTH} levels`)
     const text = this.#digests?.get(value) ?? this.#object(value, depth)
     if (text.length <= MAX_KEY_BYTES) return text
-    const digest = this.#shortened(text)
+    const digest = shortenedCall(text)
     this.#digests ??= new WeakMap()
     this.#digests.set(value, digest)
     return digest
@@ -159,7 +150,6 @@ export class KeyEncoder {
 
   #properties (value: object, kind: 'object' | 'array', depth: number): string {
     const names = kind === 'array' ? undefined : Object.keys(value)
-    if (this.peers.hasMetPreviousRelease && !this.#isCustom) names?.sort()
     const { length } = names ?? value as unknown[]
     let text = ''
     for (let i = 0; i < length; i++) {

@@ -44,7 +44,7 @@ export function memoize<V> (
     errors: oneOf('errors', errors, ['original', 'wrapped'], 'original'),
     context: contextOption(context)
   }
-  const encoder = new KeyEncoder(name, customKey !== undefined)
+  const encoder = new KeyEncoder(name)
   const keyOf = customKey === undefined ? encodedKeys(name, encoder) : customKeys(name, encoder, customKey)
   const runner = runnerOf(definition)
   const group = registry.open<V>(name, {
@@ -54,7 +54,6 @@ export function memoize<V> (
     load: (key, context: LoadContext<V>) => runner.runByKey(key, context, () => {})
   }, runner)
   const state = GroupHandle.stateOf(group)
-  encoder.peers = state.peers
   if (typeof definition.tags === 'function' || definition.tags.length > 0) state.reads.noteTags()
   const makers = new CallMakers(definition, keyOf, () => {
     const { replace, memoized = runner } = state.settings

@@ -110,11 +110,6 @@ export function aliasesOf (key: string): string[] {
   return [...new Set([canonicalSpelling(key), sortedSpelling(key)])].filter(alias => alias !== key)
 }
 
-/** Whether {@link shortenedCall} has written a part of this key in a way that 0.7 does not. */
-export function holdsCanonicalSpelling (key: string): boolean {
-  return key.includes(`${DIGEST}[`)
-}
-
 /** Shortens a key, or a part of one, that is too long. Its canonical spelling follows the digest, if that differs. */
 export function shortenedCall (text: string): string {
   const digest = shortened(text)

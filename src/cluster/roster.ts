@@ -4,7 +4,6 @@
 import { oncePerTick, rightAfter } from '../util/clock.ts'
 import { MAX_MEMBERS } from '../util/constants.ts'
 import { isEnabled } from '../membership/member-record.ts'
-import { PreviousRelease } from './previous-release.ts'
 import { View } from './view.ts'
 import { dropOldest } from '../util/limits.ts'
 import type { MemberChange } from '../membership/member-states.ts'
@@ -17,7 +16,6 @@ const MAX_EXCLUDED = 10 * MAX_MEMBERS
 
 export class Roster {
   readonly view: View
-  readonly previousRelease: PreviousRelease
   /** Peers of other applications or of old releases; see refusal.ts. At most MAX_MEMBERS. */
   readonly refused = new Set<string>()
   readonly #node: RosterContext
@@ -32,7 +30,6 @@ export class Roster {
       onGroupsChanged: this.#ringChanged
     })
     this.view.put(self)
-    this.previousRelease = new PreviousRelease(node.groups)
   }
 
   isExcluded (id: string): boolean {
@@ -63,7 +60,6 @@ export class Roster {
     const isNew = !this.view.has(record.id)
     const put = this.view.put(record)
     if (put === undefined) return
-    this.previousRelease.update(record.id, record)
     if (isNew) this.#node.events.emit('member', 'join', put.member, { isClient: this.view.isClient(record.id) })
     if (put.groupsChanged) this.#groupsChanged(this.view.isPeer(record.id))
     // a member of weight 0 may stay only for a moment, and owns no keys of its groups
@@ -74,7 +70,6 @@ export class Roster {
     const [isClient, isPeer] = [this.view.isClient(id), this.view.isPeer(id)]
     const removed = this.view.remove(id, kind === 'leave' ? 'left' : 'dead')
     if (removed === undefined) return
-    this.previousRelease.update(id)
     this.#node.events.emit('member', kind, removed.member, { isClient, hasEnded })
     this.#groupsChanged(isPeer)
     // a member that says goodbye may have given up its keys already
@@ -84,10 +79,7 @@ export class Roster {
 
   /** Removes all members but this node, and reports nothing. */
   clear (): void {
-    for (const id of this.view.others()) {
-      this.view.remove(id)
-      this.previousRelease.update(id)
-    }
+    for (const id of this.view.others()) this.view.remove(id)
   }
 
   #groupsChanged (isOfPeer: boolean): void {

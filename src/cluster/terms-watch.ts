@@ -9,15 +9,13 @@ import type { Warn } from '../util/warnings.ts'
 
 /** @param warnOnce - gets the group as its subject */
 export function warnOfDifferences (
-  view: View, groups: ReadonlyMap<string, Pick<CacheGroup<unknown>, 'terms' | 'peers'>>, warnOnce: Warn
+  view: View, groups: ReadonlyMap<string, Pick<CacheGroup<unknown>, 'terms'>>, warnOnce: Warn
 ): void {
-  for (const [group, { terms, peers }] of groups) {
+  for (const [group, { terms }] of groups) {
     for (const id of view.others()) {
       const there = view.ringOf(group).termsOf(id)
       if (there === undefined) continue
-      // the default of 0.7 is Infinity, and nobody has to act on that during an upgrade
-      const areDefaults = peers.hasPreviousRelease && terms.hasDefaultTtl === true && there.ttl === Infinity
-      const found = differences(areDefaults ? { ...terms, ttl: Infinity } : terms, there)
+      const found = differences(terms, there)
       if (found.length === 0) continue
       warnOnce(
         'GROUPCACHE_SETTINGS_DIFFER',

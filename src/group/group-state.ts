@@ -5,11 +5,10 @@ import { Backlog } from '../base/backlog.ts'
 import { CallBudget } from '../base/call-budget.ts'
 import { groupId, isOnKeys, keyDependency, kindOf, sourceOf } from '../base/dependencies.ts'
 import { PeerUnreachableError, isAnswer, isCircular, isLoadFailure, type KeyErrorInit } from '../base/errors.ts'
-import { aliasesOf, holdsCanonicalSpelling, sortedSpelling } from '../base/key-spellings.ts'
+import { aliasesOf } from '../base/key-spellings.ts'
 import { isVariant, plainKey } from '../base/variants.ts'
 import { OVER_ANY_TAGS, type Bar } from '../invalidation/broadcast/bars.ts'
 import { LoadTimes, type Usage } from '../usage/index.ts'
-import { namesClasses } from '../memory/codec/index.ts'
 import { GroupMemory } from '../memory/group-memory.ts'
 import { DEFAULT_TTL, MAX_ASKED, MAX_WAITING_GETS, UNSET_TTL } from '../util/constants.ts'
 import { ANY_TAG } from '../util/reserved-tags.ts'
@@ -148,8 +147,6 @@ export class GroupState<V> {
       keepsExpired: () => this.readsPrevious || this.ring.readsPrevious,
       onOutlived: (hash, until) => { if (!this.hasLoader) peers.evicted.add(name, hash, until, host.clock.now()) },
       variantFor: (key, versions, canMake) => this.versions.variantFor(key, versions, canMake),
-      // a member of 0.7 gives its results no ttl by default
-      endlessTtl: () => peers.hasMetPreviousRelease ? this.endlessTtl : Infinity,
       onSource: dependency => {
         const id = sourceOf(dependency) as string
         this.dependents.add(id, this)
@@ -169,25 +166,11 @@ export class GroupState<V> {
     return this.gets.waiting < Math.min(members * maxConcurrentLoads * keysPerLoad, 0.75 * MAX_WAITING_GETS)
   }
 
-  /** A member of 0.7 cannot decode the instances of learned classes, and would not remove these other values. */
-  discardUnknownToPrevious (): void {
-    this.loads.detach()
-    const isNewKey = (key: string): boolean =>
-      isVariant(key) || this.sharedSpelling(key) !== key || holdsCanonicalSpelling(key)
-    this.memory.discardIf((bytes, key, tags) =>
-      namesClasses(bytes) || isNewKey(key) || tags.some(tag => kindOf(tag) === 'family'))
-  }
-
   /** The dependencies that each value of a key has, whatever it was built from. */
   ownDependencies (key: string): readonly string[] {
     const keys = this.ring.memoized === undefined && !this.isMemoized ? [] : aliasesOf(plainKey(key))
     if (isVariant(key)) keys.push(plainKey(key))
     return keys.map(each => keyDependency(this.name, each))
-  }
-
-  /** While a member of 0.7 is present, the key of a memoized call is the one that it would remove. */
-  sharedSpelling (key: string): string {
-    return this.peers.hasMetPreviousRelease && this.ring.memoized === 'arguments' ? sortedSpelling(key) : key
   }
 
   presumedSources (key: string): readonly string[] {
@@ -243,11 +226,11 @@ export class GroupState<V> {
     return this.settings.ttl === DEFAULT_TTL && this.ring.hasMakers ? DEFAULT_TTL : Infinity
   }
 
-  /** As {@link defaultTtl}, for the result of a closure. The owner settles {@link UNSET_TTL}, unless it is of 0.7. */
+  /** As {@link defaultTtl}, for the result of a closure. The owner settles {@link UNSET_TTL}. */
   closureTtl (key: string): number {
     const ttl = this.defaultTtl(key)
     if (ttl !== UNSET_TTL) return ttl
-    return this.settings.hasTtl || this.peers.hasMetPreviousRelease ? this.settledTtl : ttl
+    return this.settings.hasTtl ? this.settledTtl : ttl
   }
 
   /** What {@link UNSET_TTL} means for the result of a closure. It stays if the group may have a ttl elsewhere. */

@@ -11,7 +11,7 @@ import type { KeyOwners, Peers } from './peers.ts'
 interface VersionedGroup {
   readonly name: string
   readonly settings: { readonly version: string | undefined }
-  readonly peers: Pick<Peers, 'hasMetPreviousRelease' | 'groupsById'>
+  readonly peers: Pick<Peers, 'groupsById'>
   readonly ring: KeyOwners
   readonly clock: Clock
   readonly memory: Pick<GroupMemory<unknown>, 'resolve'>
@@ -44,17 +44,16 @@ export class Versions {
 
   /** The dependency of the results that this process makes now. */
   get own (): string | undefined {
-    const { name, settings: { version }, peers } = this.#group
+    const { name, settings: { version } } = this.#group
     if (version !== this.#known.version) {
       this.#known = { version, dependency: version === undefined ? undefined : versionDependency(name, version) }
     }
-    return peers.hasMetPreviousRelease ? undefined : this.#known.dependency
+    return this.#known.dependency
   }
 
   /** As {@link own}, but a closure's result always has one, by which readers tell it from a value that was set. */
   get ofResults (): string | undefined {
-    const { hasLoader, peers } = this.#group
-    return this.own ?? (hasLoader || peers.hasMetPreviousRelease ? undefined : this.#unversioned)
+    return this.own ?? (this.#group.hasLoader ? undefined : this.#unversioned)
   }
 
   /**
@@ -83,8 +82,8 @@ export class Versions {
 
   /** Whether a member would load a value in another version than this process. */
   differsAt (member: string): boolean {
-    const { ring, settings, peers } = this.#group
-    const terms = ring.versions.length > 1 && !peers.hasMetPreviousRelease ? ring.termsOf(member) : undefined
+    const { ring, settings } = this.#group
+    const terms = ring.versions.length > 1 ? ring.termsOf(member) : undefined
     return terms?.hasLoader === true && (terms.version ?? '') !== digestOfVersion(settings.version)
   }
 
@@ -96,7 +95,6 @@ export class Versions {
     const { own } = this
     const group = this.#group
     if (tags.length === 0 || (tags.length === 1 && tags[0] === (own ?? this.#unversioned))) return undefined
-    if (group.peers.hasMetPreviousRelease) return undefined
     const runs = group.hasLoader || (canMake && group.ring.versions.length === 0)
     let wanted: string | undefined
     for (const tag of tags) {

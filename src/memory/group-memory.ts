@@ -41,8 +41,6 @@ export interface GroupMemoryInit<V> extends MemorySettings<V>, EvictionInit {
   onSource?: (dependency: string) => void
   /** See {@link Versions.variantFor}. */
   variantFor?: (key: string, versions: readonly string[], canMake: boolean) => string | undefined
-  /** The ttl for a value that comes without end. @default Infinity */
-  endlessTtl?: () => number
   onOutlived?: OnOutlived
 }
 
@@ -70,7 +68,6 @@ export class GroupMemory<V> {
   hitKey = ''
   private readonly clock: Clock
   private readonly variantFor: GroupMemoryInit<V>['variantFor']
-  private readonly endlessTtl: GroupMemoryInit<V>['endlessTtl']
   private readonly fence: GroupMemoryInit<V>['fence']
   private readonly onOwned: GroupMemoryInit<V>['onOwned']
   private readonly onTooLarge: GroupMemoryInit<V>['onTooLarge']
@@ -92,7 +89,6 @@ export class GroupMemory<V> {
     this.onTooLarge = init.onTooLarge
     this.node = init.node ?? new NodeMemory(Infinity, 0)
     this.variantFor = init.variantFor
-    this.endlessTtl = init.endlessTtl
     this.table = new EntryTable(this.node, init.onOutlived)
     this.table.tags.onSource = init.onSource
     this.eviction = new Eviction(this.table, this.node, init)
@@ -497,7 +493,6 @@ export class GroupMemory<V> {
   }
 
   private ttlOf (ttl: number, age: number): number {
-    if (ttl === Infinity) return this.endlessTtl?.() ?? ttl
     return ttl === UNSET_TTL ? Math.min(ttl, this.defaultTtl - age) : ttl
   }
 
@@ -586,15 +581,6 @@ export class GroupMemory<V> {
   /** Drops a key's entries in this member alone. */
   remove (key: string): void {
     for (const isReplica of [false, true]) this.eviction.delete(this.slotOf(key, isReplica))
-  }
-
-  /** Drops the entries that pass a test, in this member alone. */
-  discardIf (isDiscarded: (bytes: Uint8Array, key: string, tags: readonly string[]) => boolean): void {
-    const { table } = this
-    for (let slot = FIRST_SLOT; slot < table.end; slot++) {
-      if (table.list[slot] === NONE) continue
-      if (isDiscarded(table.view(slot), table.keyOf(slot), table.tags.tagsOf(slot))) this.eviction.delete(slot)
-    }
   }
 
   /** Drops all entries in this member alone. */

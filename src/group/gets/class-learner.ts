@@ -22,7 +22,7 @@ import type { MakeOffer } from '../turns/offer.ts'
 
 /** The key to seek instead, if a value has a class of another build. All who lack that class compute the same. */
 export function classVariantOf<V> (group: GroupState<V>, key: string, bytes: Uint8Array): string | undefined {
-  const id = group.peers.hasMetPreviousRelease ? undefined : group.encoder.learned?.foreignIn(bytes)
+  const id = group.encoder.learned?.foreignIn(bytes)
   const variant = id === undefined ? undefined : variantOf(key, id)
   return variant !== undefined && isValidKey(variant) ? variant : undefined
 }

@@ -168,7 +168,7 @@ export class LoadRun<V> {
     const { encoder, settings } = this.group
     const row = this.rows.get(plainKey(key)) as LoadedRow
     if (row.isError === true) throw new LoadError({ ...this.group.subject(key), cause: row.value })
-    const bytes = encoder.encode(key, row.value as V, !this.group.peers.hasMetPreviousRelease)
+    const bytes = encoder.encode(key, row.value as V, true)
     const loaded = { key, tags: row.tags ?? NO_TAGS, version: this.version }
     const all = tagsOfLoaded(this.group, loaded, this.dependencies, this.keys.length)
     const tags = all ?? NO_TAGS

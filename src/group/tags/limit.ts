@@ -1,6 +1,6 @@
 // Keeps the tags and dependencies of a value within the limit of the wire format.
 
-import { familyDependency, isDependency, kindOf } from '../../base/dependencies.ts'
+import { familyDependency, isDependency } from '../../base/dependencies.ts'
 import { show } from '../../base/errors.ts'
 import { MAX_TAGS } from '../../util/constants.ts'
 import { ANY_TAG, BRIEF_TAG } from '../../util/reserved-tags.ts'
@@ -61,8 +61,6 @@ export function tagsOfLoaded<V> (
     all = [...own].concat(read.inherited.list(room).filter(tag => !own.has(tag)))
   }
   if (all.length > MAX_TAGS) all = [...new Set(all.map(collapsed))]
-  // a member of 0.7 knows no families
-  if (group.peers.hasMetPreviousRelease) all = [...new Set(all.map(tag => kindOf(tag) === 'family' ? ANY_TAG : tag))]
   return all.length > MAX_TAGS ? undefined : all
 }
 

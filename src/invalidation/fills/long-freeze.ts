@@ -10,12 +10,11 @@
 // a long one, it catches up with each owner of that time itself.
 
 import { hash32 } from '../../ring/hash-ring.ts'
-import { PING } from '../../rpc/messages/cluster.ts'
 import { IS_MEMBER, NEW_OWNERS } from '../../rpc/messages/invalidation.ts'
 import { within } from '../../util/clock.ts'
 import { BACKGROUND_RETRY, RETRY } from '../../util/patience.ts'
 import { retry } from '../../util/retry.ts'
-import { CATCH_UP_TIMEOUT, FILL_DELAY, LEASE, MAX_STANDSTILL, REJOIN_TIME } from '../../util/time-windows.ts'
+import { CATCH_UP_TIMEOUT, FILL_DELAY, LEASE, REJOIN_TIME } from '../../util/time-windows.ts'
 import type { CatchUp, CaughtUp } from '../catch-up/catch-up.ts'
 import type { Resync } from '../catch-up/resync.ts'
 import type { Ports } from '../ports.ts'
@@ -88,12 +87,13 @@ export class LongFreezeCheck {
 
   /** Asks the owners until all say that this process is a member, or it is frozen again. Never rejects. */
   async #endAbsence (wokenAt: number): Promise<void> {
-    const { view, clock, awake, log } = this.#ports
+    const { view, network, clock, awake, log } = this.#ports
     const deadline = awake.now() + REJOIN_TIME
     const isLatest = (): boolean => this.#wokenAt === wokenAt
     const ask = async (): Promise<KnownOwners> => {
       const known = { at: clock.now(), ids: this.#owners }
-      const answers = await Promise.all(known.ids.map(id => this.#isMemberAt(id)))
+      const answers = await Promise.all(known.ids.map(id =>
+        network.peer(id).call(IS_MEMBER, undefined, { timeout: CATCH_UP_TIMEOUT })))
       if (answers.includes(false)) throw new Error('an owner has declared this process dead')
       return known
     }
@@ -105,15 +105,6 @@ export class LongFreezeCheck {
     else if (known !== undefined && known.at > (this.#absence?.since ?? Infinity)) {
       this.#absence = { since: known.at, checked: known }
     }
-  }
-
-  async #isMemberAt (id: string): Promise<boolean> {
-    const { network, clock } = this.#ports
-    const peer = network.peer(id)
-    if (peer.speaks(IS_MEMBER)) return peer.call(IS_MEMBER, undefined, { timeout: CATCH_UP_TIMEOUT })
-    // an owner of the previous release cannot say so, but a verdict would have ended its streams
-    await peer.call(PING, undefined, { timeout: CATCH_UP_TIMEOUT })
-    return peer.openSince <= (this.#absence?.since ?? Infinity) || clock.now() > this.#wokenAt + MAX_STANDSTILL
   }
 
   /** Catches up with the owners that were known, and with those that they name. Rejects if a fill may be missing. */
@@ -139,8 +130,6 @@ export class LongFreezeCheck {
   async #mayHaveMetEarlierRun ({ id, joined }: OwnerReport, started: OwnerReport): Promise<boolean> {
     const { network, clock } = this.#ports
     const peer = network.peer(id)
-    // the previous release remembers only the last join of an id
-    if (!peer.speaks(IS_MEMBER)) return true
     const elapsed = Math.ceil(clock.now() - started.witnessSince + LEASE)
     const countIn = (hashes: readonly number[]): number => hashes.filter(hash => hash === hash32(started.id)).length
     return countIn(await peer.call(NEW_OWNERS, elapsed, { timeout: CATCH_UP_TIMEOUT })) < countIn(joined)

@@ -9,11 +9,10 @@
 // sends the last checkpoint that it had when it stored the value. The removals up to there are older than the value,
 // and only the few after it need a look, however long the log is.
 
-import { REPLICATE, type ReplicaReceipt, type Replica, type Setting } from '../../rpc/messages/invalidation.ts'
+import type { ReplicaReceipt, Replica, Setting } from '../../rpc/messages/invalidation.ts'
 import { concerns, removalOf } from '../../base/removal.ts'
 import { INVALIDATION_TIMEOUT } from '../../util/time-windows.ts'
 import { repetitionOf } from '../broadcast/machine.ts'
-import { mayCallerLeave } from './set-ticket.ts'
 import type { Applier } from '../applier.ts'
 import type { Bars } from '../broadcast/bars.ts'
 import type { FillNotices } from '../fills/fill-notices.ts'
@@ -40,23 +39,20 @@ export class SetHolder {
 
   /** Answers a REPLICATE. */
   onReplicate (from: string, replica: Replica): ReplicaReceipt {
-    const outcome = this.#take(from, replica, true)
+    const outcome = this.#take(from, replica)
     this.#origin ??= Math.ceil(this.#ports.random() * 2 ** 52)
     return { outcome, checkpoint: this.#origin + this.#parts.removalLog.position }
   }
 
   /**
-   * Answers a REPLACE or a FILL, which have no checkpoint. An owner of the previous release does not send a value
-   * again, so only those sets of it are checked whose callers may have left.
-   *
+   * Answers a REPLACE or a FILL, which 1.0 sends to a peer that is no member yet.
    * @returns whether the value is kept
    */
   onReplace (from: string, setting: Setting, isFill: boolean): boolean {
-    const isChecked = mayCallerLeave(setting.ticket) || this.#ports.network.peer(from).speaks(REPLICATE)
-    return this.#take(from, { setting, isFill, checkpoint: 0, previous: 0 }, isChecked) === 'kept'
+    return this.#take(from, { setting, isFill, checkpoint: 0, previous: 0 }) === 'kept'
   }
 
-  #take (from: string, replica: Replica, isChecked: boolean): ReplicaReceipt['outcome'] {
+  #take (from: string, replica: Replica): ReplicaReceipt['outcome'] {
     const { removalLog, applier, bars, notices } = this.#parts
     const { ticket, newValue } = replica.setting
     const announced = { ticket, removal: removalOf(newValue) }
@@ -81,7 +77,7 @@ export class SetHolder {
     // 3. This member wakes, hears of the set from a third member, and catches up on the removal.
     // 4. The value arrives, and is back.
     if (isContested || isUnbarred || isDiscarded || !removalLog.isLatest(ticket, newValue)) return 'refused'
-    if (isChecked && !this.#followsAllRemovals(replica)) return 'unordered'
+    if (!this.#followsAllRemovals(replica)) return 'unordered'
     return transfer?.keep(from, newValue) === true ? 'kept' : 'refused'
   }
 

@@ -2,7 +2,7 @@
 // not. set-holder.ts is the other end.
 
 import { GroupNotFoundError } from '../../base/errors.ts'
-import { FILL, HEARD, REPLACE, REPLICATE, STORE, type Replica, type Setting } from '../../rpc/messages/invalidation.ts'
+import { HEARD, REPLICATE, STORE, type Replica, type Setting } from '../../rpc/messages/invalidation.ts'
 import { removalOf, type Announced, type NewValue, type Ticket } from '../../base/removal.ts'
 import { MAX_MEMBERS } from '../../util/constants.ts'
 import { dropOldest } from '../../util/limits.ts'
@@ -155,7 +155,6 @@ export class SetOwner {
     const { network, clock } = this.#ports
     const { ticket, newValue } = replica.setting
     const peer = network.peer(id)
-    if (!peer.speaks(REPLICATE)) return peer.call(replica.isFill ? FILL : REPLACE, replica.setting)
     const deadline = clock.now() + MAX_STANDSTILL
     const { outcome, checkpoint } = await peer.call(REPLICATE, replica)
     dropOldest(this.#checkpoints.set(id, checkpoint), MAX_MEMBERS)

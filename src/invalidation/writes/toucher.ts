@@ -109,8 +109,7 @@ export class Toucher {
   }
 
   async #ask (id: string, touch: Touch): Promise<Touched> {
-    const peer = this.#ports.network.peer(id)
-    return peer.speaks(TOUCH) ? peer.call(TOUCH, touch, PATIENTLY) : 'skipped'
+    return this.#ports.network.peer(id).call(TOUCH, touch, PATIENTLY)
   }
 
   /** Answers a TOUCH. @throws GroupNotFoundError; Error if its sender should try again */

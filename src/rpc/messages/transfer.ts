@@ -37,7 +37,7 @@ export interface Receipt {
 export const OFFER: Message<Offer, Receipt> = {
   name: 'offer',
   type: 40,
-  since: '1.7.0',
+  since: '1.8.0',
   ...struct({ id: whole, group: shortText, role: oneOf(ROLES) }),
   answer: answer(struct({ outcome: oneOf(OUTCOMES), epoch: whole, refused: numbers })),
   quota: 'requests',
@@ -74,7 +74,7 @@ export interface Pulled {
 export const PULL: Message<Pull, Pulled> = {
   name: 'pull',
   type: 41,
-  since: '1.7.0',
+  since: '1.8.0',
   ...struct({ id: whole, group: shortText, mark: whole, tickets: numbers }),
   answer: answer<Pulled>({
     ...struct<Pulled>({
@@ -109,7 +109,7 @@ const AGES = ['new', 'old', 'other', 'full'] as const
 export const ESTABLISHED: Message<string, ClusterAge> = {
   name: 'established',
   type: 27,
-  since: '1.7.0',
+  since: '1.8.0',
   maxBytes: MAX_NAME_BYTES,
   write: (_fields, application) => Buffer.from(application),
   read: fields => fields.restAsText(),
@@ -123,7 +123,7 @@ export const ESTABLISHED: Message<string, ClusterAge> = {
 export const NOMINATE: Message<number, boolean> = {
   name: 'heir',
   type: 29,
-  since: '1.7.0',
+  since: '1.8.0',
   ...f64,
   answer: WHETHER
 }
@@ -132,7 +132,7 @@ export const NOMINATE: Message<number, boolean> = {
 export const SUCCEED: Message<{ readonly name: string, readonly weight: number }, boolean> = {
   name: 'succeed',
   type: 28,
-  since: '1.7.0',
+  since: '1.8.0',
   ...struct({ weight: f64, name: shortText }),
   answer: WHETHER
 }

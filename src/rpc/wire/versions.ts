@@ -2,9 +2,9 @@
 // the version that introduced it. The protocol id of a request stream names only the framing, which all of them share.
 
 /** The version that this release announces. */
-export const VERSION = '1.8.0'
+export const VERSION = '1.9.0'
 /** The version of the previous release. A member that announces an earlier one is refused. */
-export const OLDEST_VERSION = '1.7.0'
+export const OLDEST_VERSION = '1.8.0'
 
 export type Version = typeof VERSION | typeof OLDEST_VERSION
 
