@@ -1,10 +1,8 @@
 // Turns a function into a group whose keys identify its calls. The caller runs the function, when it has the turn.
 
 import { contextOption } from '../base/context-option.ts'
-import { show } from '../base/errors.ts'
 import { functionOption, oneOf, optionsObject, refuse, tagsOption } from '../base/validation.ts'
 import { GROUP_OPTIONS } from '../group/settings.ts'
-import { warnOnce } from '../util/warnings.ts'
 import { GroupHandle } from './group-handle.ts'
 import { customKeys, encodedKeys } from './memoize-call-keys.ts'
 import { callAfterWrite, callInWrite } from './memoize-in-write.ts'
@@ -12,9 +10,10 @@ import { KeyEncoder } from './memoize-key.ts'
 import { CallMakers } from './memoize-maker.ts'
 import { runnerOf, type Definition } from './memoize-run.ts'
 import { signalOf } from './memoize-signals.ts'
-import { getUnshared } from './uncached.ts'
+import { getUnshared, runUncached } from './uncached.ts'
 import type { GroupOptions, LoadContext } from '../base/types/group.ts'
 import type { MemoizeOptions, Memoized } from '../base/types/memoize.ts'
+import type { Doubt } from '../group/uncached-calls.ts'
 import type { GroupRegistry } from './group-registry.ts'
 
 const OPTIONS = ['key', 'tags', 'errors', 'context', ...GROUP_OPTIONS.filter(name => name !== 'privateKeys')] as
@@ -66,8 +65,10 @@ export function memoize<V> (
       const call = { key: keyOf(args), self: this, args }
       const signal = encoder.hasSeenSignal || customKey !== undefined ? signalOf(args) : undefined
       const { ambiguousClass } = encoder
-      if (ambiguousClass !== undefined) warnOfAmbiguous(name, ambiguousClass)
-      if (ambiguousClass !== undefined || (this !== undefined && !makers.acceptsThis(this))) {
+      if (ambiguousClass !== undefined) {
+        return runUncached(state, call.key, makers.declared(call), doubtOfArgument(ambiguousClass), { signal })
+      }
+      if (this !== undefined && !makers.acceptsThis(this)) {
         return getUnshared(state, call.key, makers.declared(call), 'none', { signal })
       }
       if (group.isInWrite) return (group.isAfterWrite ? callAfterWrite : callInWrite)(group, makers, call, signal)
@@ -86,11 +87,8 @@ export function memoize<V> (
   } satisfies Pick<Memoized<unknown[], V>, keyof Memoized<unknown[], V>>)
 }
 
-function warnOfAmbiguous (name: string, className: string): void {
-  warnOnce(
-    'GROUPCACHE_AMBIGUOUS_ARGUMENT',
-    `${show(name)} runs uncached for an instance of ${className}, whose toJSON() may leave out what the result ` +
-      'depends on. Pass an id or plain data, or set the option `key`',
-    name
-  )
+function doubtOfArgument (className: string): Doubt {
+  const advice = `for an instance of ${className}, whose toJSON() may leave out what the result depends on. Pass an ` +
+    'id or plain data, or set the option `key`'
+  return { reason: 'argument', advice }
 }

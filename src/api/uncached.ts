@@ -15,6 +15,7 @@ import type { LoadContext } from '../base/types/group.ts'
 import type { WaitOptions } from '../group/gets/batch.ts'
 import type { GroupState } from '../group/group-state.ts'
 import type { Maker } from '../group/turns/offer.ts'
+import type { Doubt } from '../group/uncached-calls.ts'
 import type { Content } from '../memory/types.ts'
 
 /** Milliseconds that the owner has to answer. */
@@ -62,7 +63,7 @@ export async function makeUncached<V> (
   const controller = new AbortController()
   const dependencies = currentDependencies()
   noteRead(reads, dependencies, key, undefined)
-  noteRead(reads, dependencies, key, { tags: maker.tags ?? [] })
+  noteRead(reads, dependencies, key, { tags: [...maker.tags ?? [], ...group.ownDependencies(key)] })
   const context: LoadContext<V> = {
     signal: controller.signal,
     setTtl (ttl) { lifetime('setTtl', ttl) },
@@ -104,6 +105,14 @@ export function getUnshared<V> (
     }
   }
   return patiently(group, get(), wait).finally(() => { caller.isWaiting = false })
+}
+
+/** Runs a call that the cache cannot vouch for: at once, and in the current async context. */
+export function runUncached<V> (
+  group: GroupState<V>, key: string, maker: Maker<V>, doubt: Doubt, wait?: WaitOptions
+): Promise<V> {
+  group.uncached.countCall(doubt)
+  return getUnshared(group, key, maker, 'none', wait)
 }
 
 /** The other spellings of the key do not count, since the write removes them when it sets this value. */

@@ -19,6 +19,7 @@ import { Flights, type Flight, type FlightResult } from './flights.ts'
 import { Hedging } from './hedging.ts'
 import { Reads } from './tags/reads.ts'
 import { Round } from './round.ts'
+import { UncachedCalls } from './uncached-calls.ts'
 import { Versions } from './versions.ts'
 import type { Removal } from '../base/removal.ts'
 import type { Dependents } from '../invalidation/dependents.ts'
@@ -111,6 +112,7 @@ export class GroupState<V> {
     mismatches: 0
   }
 
+  readonly uncached: UncachedCalls
   readonly times = new LoadTimes()
   /** Another member's loader has failed for a get, perhaps before that member has announced the group. */
   isLoadedElsewhere = false
@@ -131,6 +133,7 @@ export class GroupState<V> {
     this.host = host
     this.clock = host.clock
     this.encoder = new Encoder(name, settings)
+    this.uncached = new UncachedCalls(name)
     this.cycles = new CycleDetector(this)
     this.versions = new Versions(this)
     this.reads = new Reads(this)

@@ -16,7 +16,7 @@ import type { LoadOutcome, Observer } from '../base/tracing.ts'
 import type { CounterGroup, HistogramGroup, Metrics } from '@libp2p/interface'
 import type { Histogram as PrometheusHistogram, Registry } from 'prom-client'
 
-type GroupNumbers = GroupStats & Omit<GroupFigures, 'name' | 'slowest' | 'failure'>
+type GroupNumbers = Omit<GroupStats & GroupFigures, 'name' | 'slowest' | 'failure' | 'uncached'>
 type MetricTable = Partial<Record<keyof GroupNumbers, [name: string, help: string]>>
 type MetricValues = Readonly<Record<string, number>>
 

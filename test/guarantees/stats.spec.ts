@@ -82,7 +82,8 @@ describe('the stats of a group', () => {
       } else await sleep(random() * 20)
     }
     await Promise.all(calls)
-    const sum = (field: keyof GroupStats): number => groups.reduce((total, group) => total + group.stats()[field], 0)
+    const sum = (field: Exclude<keyof GroupStats, 'uncached'>): number =>
+      groups.reduce((total, group) => total + group.stats()[field], 0)
     expect([sum('gets'), sum('loads')]).to.deep.equal([gets, loads])
     for (const stats of groups.map(group => group.stats())) {
       expect(stats.mainHits + stats.hotHits + stats.joined + stats.peerHits + stats.loaded)

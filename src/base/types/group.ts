@@ -990,6 +990,17 @@ export interface GroupStats {
   verified: number
   /** Verified hits that differed from the database, and that no write reached. */
   mismatches: number
+  /**
+   * Calls that got what their function gave, and stored nothing, by reason:
+   *
+   * - `context`: the call was in an async context that neither `scope` nor `context` explains.
+   * - `scope`: the value of its scope was an object, or `run` did not restore the value.
+   * - `key`: the option `key` gave another key where the function would have run.
+   * - `this`: the function mentions `this`, and was called on an object or for a get by key.
+   * - `argument`: the key cannot tell an argument from others.
+   * - `result`: the result was neither built-in data nor made of listed classes.
+   */
+  uncached: Record<'context' | 'scope' | 'key' | 'this' | 'argument' | 'result', number>
   /** Values that came from their key's previous owner after a change of the ring, instead of from a load. */
   takenOver: number
   /** Values that other members requested from this member. */

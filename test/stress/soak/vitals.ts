@@ -86,7 +86,8 @@ export class VitalSigns {
     const { members, groups } = this.#node.stats()
     const connections = this.#node.libp2p.getConnections()
     const streams = connections.flatMap(({ streams }) => streams)
-    const total = (name: keyof GroupStats): number => Object.values(groups).reduce((sum, stats) => sum + stats[name], 0)
+    const total = (name: Exclude<keyof GroupStats, 'uncached'>): number =>
+      Object.values(groups).reduce((sum, stats) => sum + stats[name], 0)
     const vitals: Vitals = {
       rss: rss / MIB,
       heap: this.#retained / MIB,

@@ -168,7 +168,8 @@ export class LocalStatus {
 }
 
 function countsOf (groups: Status['groups']): MemberCounts {
-  const sum = (field: keyof GroupStats): number => sumBy(Object.values(groups), stats => stats[field])
+  const sum = (field: Exclude<keyof GroupStats, 'uncached'>): number =>
+    sumBy(Object.values(groups), stats => stats[field])
   return {
     gets: sum('gets'),
     hits: sum('mainHits') + sum('hotHits'),
