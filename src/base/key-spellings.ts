@@ -82,7 +82,7 @@ function argumentsOf (key: string, isCanonical: boolean): KeyPart[] | undefined 
   }
 }
 
-/** The key with its properties sorted, which is the only spelling of them that a member of 0.7 knows. */
+/** The key with its properties sorted. */
 export function sortedSpelling (key: string): string {
   return key.includes('{') ? argumentsOf(key, false)?.map(({ text }) => text).join() ?? key : key
 }

@@ -15,9 +15,9 @@ export const BETWEEN = ','
 
 /** Stands for a time that a function computes for each value. */
 const BY_VALUE = 'f'
-/** Stands for the default ttl of a loader. A member of 0.7 reads it as its own default. */
+/** Stands for the default ttl of a loader. */
 const BY_DEFAULT = 'd'
-/** Stands for {@link GroupTerms.hasEndlessTtl}. A member of 0.7 reads it as Infinity. */
+/** Stands for {@link GroupTerms.hasEndlessTtl}. */
 const ENDLESS = 'e'
 const NO_LOADER = 'n'
 const ONLY_NAMED = 'o'

@@ -8,7 +8,7 @@ import { userName } from '../util/system-facts.ts'
 import { warnOnce } from '../util/warnings.ts'
 import type { PeerId } from '@libp2p/interface'
 
-/** What a process announces. A member that belongs to every deployment announces none, as members of 0.7 do. */
+/** What a process announces. A member that belongs to every deployment announces none. */
 interface Deployment {
   readonly isTest: boolean
   /** 'undecided' = it has no NODE_ENV, and is still looking for a member on its machine. */

@@ -157,7 +157,6 @@ export function multicastSource (
         .map(data => ({ name, type: 'TXT', ttl: 120, data }) as const)
       if (records.length === 0) return
       const { announcement: data } = deployments
-      // not among the answers, where host() of 0.7 would take it for an invalid address
       const additionals = data === undefined ? [] : [{ name, type: 'TXT', ttl: 120, data } as const]
       for (const { mdns } of modules) {
         mdns.respond({ answers: [{ name: tag, type: 'PTR', ttl: 120, data: name }, ...records], additionals })

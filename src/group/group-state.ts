@@ -224,7 +224,7 @@ export class GroupState<V> {
     return this.hasLoader || this.hasClosures || this.ring.hasMakers
   }
 
-  /** The ttl for a result that has none because an earlier release has made it. */
+  /** The ttl for a result that an earlier release has saved in a folder without one. */
   get endlessTtl (): number {
     return this.settings.ttl === DEFAULT_TTL && this.ring.hasMakers ? DEFAULT_TTL : Infinity
   }

@@ -180,7 +180,7 @@ export const isFigures = object([], {
   hottest: list(object(['rate'], { group: text, key: text })),
   /** What the member holds for each key of the question, in the same order. */
   held: list(optional(isHeld)),
-  /** The same for the keys that it lacks. A member of 0.7 does not say. */
+  /** The same for the keys that it lacks. */
   missing: optional(list(optional(isMissing))),
   /** The oldest first. */
   past: list(object(OF_PAST, { waits })),

@@ -110,8 +110,8 @@ describe('in a cluster with a member of the last release,', function () {
     const { createGroupcache } = await importReleased()
     released = await createGroupcache({ cluster, name: 'old', discovery, listen: ['127.0.0.1:0'] })
     let runs = 0
-    const old = released.memoize('fn', (_query: object) => `old ${++runs}`)
-    const fn = node.memoize('fn', (_query: object) => `new ${++runs}`)
+    const old = released.memoize('fn', (_query: object) => `old ${++runs}`, { version: '1' })
+    const fn = node.memoize('fn', (_query: object) => `new ${++runs}`, { version: '1' })
     await Promise.all([node, released].map(each => each.ready({ members: 2 })))
     for (let id = 0; id < 10; id++) {
       const query = { id, at: new Date(0) }
@@ -123,7 +123,7 @@ describe('in a cluster with a member of the last release,', function () {
     }
   })
 
-  it('a removal by 0.7 reaches a result from before it joined, whatever the order of its properties', async () => {
+  it('a removal by that member reaches a result from before it joined, whatever the order of its properties', async () => {
     const cluster = randomUUID()
     const node = await startNode({ cluster, name: 'new' })
     let runs = 0

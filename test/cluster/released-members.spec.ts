@@ -86,15 +86,16 @@ describe('members of the last release and of today', function () {
     expect(warnings.map(text => text.split('"')[1])).to.deep.equal(['other', 'other'])
   })
 
-  it('extend a lifetime only at an owner of today, and set a ttl of any length at both', async () => {
+  it('extend a lifetime, and set a ttl of any length', async () => {
     const nodes = [await join('released', 'a'), await join('new', 'b'), await join('new', 'c')].map(({ node }) => node)
     const group = nodes.map(node => node.group<string>('sessions', { copies: 2 }))[2] as Group<string>
     for (const key of KEYS.slice(0, 30)) {
       expect(await group.touch(key, { ttl: '1h' })).to.equal(false)
       await group.set(key, 'ada', { ttl: '100d' })
+      expect((await group.getEntry(key)).ttl).to.be.above(99 * 86_400_000)
       await group.set(key, 'ada', { ttl: '10m' })
       expect(await group.touch(key, { ttl: '1h' })).to.equal(true)
-      expect((await group.getEntry(key)).ttl as number > 600_000).to.equal(group.owner(key).name !== 'a')
+      expect((await group.getEntry(key)).ttl).to.be.above(600_000)
     }
   })
 
@@ -110,7 +111,7 @@ describe('members of the last release and of today', function () {
     expect(await Promise.all(KEYS.slice(0, 20).map(async id => old?.(id)))).to.deep.equal(Array(20).fill(2))
   })
 
-  it('read each other\'s rows, and get plain data for instances, also for those from before', async () => {
+  it('read each other\'s rows, with their instances', async () => {
     class Seller { name = 'ada' }
     const rowsOf = (seller: () => object): object[] =>
       Array.from({ length: 20 }, (_, i) => ({ id: 60 + i, at: new Date(i), seller: seller() }))
@@ -125,14 +126,15 @@ describe('members of the last release and of today', function () {
     assert.deepEqual(await newer.getMany(keys), keys.map(() => rowsOf(() => new Seller())))
     const older = open(await join('released', 'b'))
     await until(() => [newer, older].every(group => new Set(keys.map(key => group.owner(key).name)).size === 2))
-    loads = []
     for (const group of [older, newer]) {
-      assert.deepEqual(await group.getMany(keys), keys.map(() => rowsOf(() => ({ name: 'ada' }))))
+      assert.deepEqual(await group.getMany(keys), keys.map(() => rowsOf(() => new Seller())))
     }
-    expect(loads.toSorted()).to.deep.equal(keys.toSorted())
+    loads = []
+    for (const group of [older, newer]) await group.getMany(keys)
+    expect(loads).to.deep.equal([])
   })
 
-  it('share exact keys without versions, and give their endless results the default ttl', async () => {
+  it('keep the results of different versions apart, and remove them all', async () => {
     const [first, second] = [await join('new', 'first'), await join('new', 'second')]
     const keys = KEYS.slice(0, 40)
     const define = ({ node }: Member, fn: (key: string) => string): Memoized<[string], string> => node.memoize('f', fn)
@@ -148,11 +150,9 @@ describe('members of the last release and of today', function () {
     )
     for (const key of keys) origin.set(key, 'changed')
     await Promise.all(keys.map(key => released.remove(key)))
-    for (const fn of [released, older, newer]) {
-      expect(new Set(await Promise.all(keys.map(key => fn(key))))).to.deep.equal(new Set(['changed']))
-    }
-    await leave(members.at(-1) as Member)
-    for (const key of keys) expect((await newer.group.getEntry(newer.key(key))).ttl).to.be.within(1, 3_600_000)
+    const results = await Promise.all([released, older, newer].map(fn => Promise.all(keys.map(key => fn(key)))))
+    expect(results.map(each => [...new Set(each)]))
+      .to.deep.equal([['changed'], ['changed in the first'], ['changed in the second']])
   })
 
   it('get, set and remove each other\'s values, by key and by tag', async () => {
@@ -340,7 +340,7 @@ describe('a member of an earlier release', function () {
   before(function () { if (!hasReleased()) this.skip() })
   afterEach(() => Promise.all([stopNodes(), old?.stop()]))
 
-  for (const commit of ['34048f29', '372fcf3b', '7643954b', '90caded8', '6cce9cf1', '26112f6c']) {
+  for (const commit of ['34048f29', '372fcf3b', '7643954b', '90caded8', '6cce9cf1', '26112f6c', '53dfbd11']) {
     it(`is refused with one warning, whichever side dials: ${commit}`, async () => {
       const cluster = randomUUID()
       const node = await startNode({ cluster, name: 'new' })
@@ -359,7 +359,7 @@ describe('a member of an earlier release', function () {
         expect((await rejection(node.addPeer(addressOf(other)))).message).to.include('too old')
       })
       expect(warnings).to.have.length(1)
-      expect(warnings[0]).to.include('refuses old').and.include('works with 0.7')
+      expect(warnings[0]).to.include('refuses old').and.include('works with 1.0')
       expect(joined).to.deep.equal([])
       expect(await node.group('g', { load: key => key }).getMany(KEYS)).to.deep.equal(KEYS)
     })

@@ -1,7 +1,7 @@
 // The programs that the last release came with, taken from the history, compile and run against today's build.
 
 import { expect } from 'chai'
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { glob, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ROOT } from '../support/documents.ts'
 import { execute } from '../support/installed.ts'
@@ -9,9 +9,8 @@ import { leaveOut } from '../support/leave-out.ts'
 import { RELEASED, hasReleased } from '../support/released.ts'
 
 /** The examples that need no packages but the project's. */
-const EXAMPLES = [
-  'demo', 'fastify-postgres', 'kubernetes', 'libp2p-service', 'opentelemetry-prometheus', 'three-nodes', 'undici'
-].map(name => `examples/${name}`)
+const EXAMPLES = ['demo', 'fastify-postgres', 'kubernetes', 'libp2p-service', 'three-nodes', 'undici']
+  .map(name => `examples/${name}`)
 const TYPED_PROGRAM = 'test/support/typed-program.ts'
 
 /** @returns what Node.js prints. @throws with that output if it fails */
@@ -22,6 +21,15 @@ async function node (...args: string[]): Promise<string> {
     const { stdout, stderr } = cause as { stdout: string, stderr: string }
     throw new Error(`${args.join(' ')} failed:\n${stdout}\n${stderr}`, { cause })
   }
+}
+
+/** Ports a file from tsx on Node.js 20 to today's Node.js. Its use of the package stays as it is. */
+async function portToNode (file: string): Promise<void> {
+  const ported = (await readFile(file, 'utf8'))
+    .replaceAll(/(from '\.[^']*)\.js'/g, "$1.ts'")
+    .replaceAll(/'--import', 'tsx',?/g, '')
+    .replaceAll('process.disconnect()', 'process.disconnect?.()')
+  await writeFile(file, ported)
 }
 
 async function extractPrograms (folder: string): Promise<void> {
@@ -36,6 +44,7 @@ async function extractPrograms (folder: string): Promise<void> {
   for (const [, name = '', code = ''] of manual.matchAll(/<!-- example: (\S+) -->\n```ts\n(.*?)```/gs)) {
     await writeFile(join(folder, name), code)
   }
+  for await (const file of glob('**/*.ts', { cwd: folder })) await portToNode(join(folder, file))
   const config = { extends: '../tsconfig.json', include: ['*.ts', ...EXAMPLES], exclude: [] }
   await writeFile(join(folder, 'tsconfig.json'), JSON.stringify(config))
 }
@@ -58,12 +67,12 @@ describe('the programs of the last release', function () {
 
   it('pass the tests in its manual', async () => {
     expect(await node('node_modules/mocha/bin/mocha.js', join(folder, 'mocha.spec.ts'))).to.include('2 passing')
-    expect(await node('--import', 'tsx', '--test', join(folder, 'node.test.ts'))).to.match(/pass [1-9]/)
+    expect(await node('--test', join(folder, 'node.test.ts'))).to.match(/pass [1-9]/)
   })
 
   for (const example of ['three-nodes', 'libp2p-service']) {
     it(`run its example ${example} to the end`, async () => {
-      expect(await node('--import', 'tsx', join(folder, 'examples', example, 'main.ts'))).to.not.equal('')
+      expect(await node(join(folder, 'examples', example, 'main.ts'))).to.not.equal('')
     })
   }
 })

@@ -46,8 +46,8 @@ type TagRecord = readonly [tag: string, expired: number, stale: number, until: n
 
 interface TagAnswer {
   readonly now: number
-  /** The latest time that the member had given an entry before the question. The previous release omits it. */
-  readonly latest?: number
+  /** The latest time that the member had given an entry before the question. */
+  readonly latest: number
   readonly told: readonly TagRecord[]
   readonly forgotten: number
 }
@@ -181,7 +181,7 @@ export class Revalidations {
     // one tag per question, so that no question exceeds the limit of a request
     const answers =
       await Promise.all(this.#others().flatMap(member => records.map(record => this.#ask(member, { tell: [record] }))))
-    return answers.reduce((latest, answer) => Math.max(latest, answer?.latest ?? answer?.now ?? 0), 0)
+    return answers.reduce((latest, answer) => Math.max(latest, answer?.latest ?? 0), 0)
   }
 
   /**

@@ -41,7 +41,7 @@ export function hydrate (model: Model, [data, selection]: readonly unknown[]): D
   const { BSON } = model.base.mongo
   // defaults would fill in the fields that the query has left out
   const document = model.hydrate(BSON.deserialize(data), undefined, { hydratedPopulatedDocs: true, defaults: false })
-  // version 0.3 wrote no projections
+  // a value from an old folder may have no projections
   if (selection === undefined) return document
   // Model.hydrate() would apply a projection to the data again, and does not understand operators such as $slice
   const { projections } = BSON.deserialize(selection) as { projections: object[] }

@@ -51,7 +51,7 @@ describe('multicast discovery', () => {
     })
   }
 
-  it('dials a process that announces no deployment, as a member of the previous release does', () => {
+  it('dials a process that announces no deployment', () => {
     for (const init of [PRODUCTION, {}, { env: { NODE_ENV: 'test' } }]) {
       expect(dials(decided(init), { announcement: undefined })).to.equal(true)
     }
