@@ -21,7 +21,7 @@ export class Gossip extends Membership {
 
   constructor (node: GossipContext, core: RingCore, exchange: TableExchange, timing: Timing) {
     const { components, settings, dialler, refusal, warn } = node
-    const { roster, view, network, clock, random, log } = core.context
+    const { roster, view, network, clock, log } = core.context
     super({
       ...core.context,
       timing,
@@ -63,7 +63,7 @@ export class Gossip extends Membership {
         if (!isRefused) this.hear(author, record)
       }
     })
-    this.#links = gossipLinks({ components, dialler, clock, random, log })
+    this.#links = gossipLinks({ components, dialler, clock, log })
   }
 
   override start (addresses: readonly string[]): void {

@@ -11,16 +11,12 @@ import type { Connection, Logger, PeerId } from '@libp2p/interface'
  */
 const SETTLED_AFTER = 100
 
-/** Milliseconds between two refreshes of the peer store: far less than the time after which libp2p drops a record. */
-const RECORD_INTERVAL = 60 * 60_000
-
 export interface GossipLinks { start: () => void, stop: () => void }
 
 interface LinksContext {
-  components: Pick<GroupcacheComponents, 'connectionManager' | 'events' | 'peerStore' | 'registrar' | 'pubsub'>
+  components: Pick<GroupcacheComponents, 'events' | 'peerStore' | 'registrar' | 'pubsub'>
   dialler: { isConnected: (peer: PeerId) => boolean, connectionsTo: (peer: PeerId) => Connection[] }
   clock: Clock
-  random: () => number
   log: Logger
 }
 
@@ -31,26 +27,12 @@ interface LinksContext {
  * 2. The one that carries their gossip ends.
  * 3. gossipsub takes the peer for gone, and opens streams on new connections only. No gossip passes between the two.
  */
-export function gossipLinks ({ components, dialler, clock, random, log }: LinksContext): GossipLinks {
-  const { connectionManager, events, peerStore, registrar, pubsub } = components
+export function gossipLinks ({ components, dialler, clock, log }: LinksContext): GossipLinks {
+  const { events, peerStore, registrar, pubsub } = components
   const timers = new Timers(clock)
 
   function onClose ({ detail: { remotePeer } }: CustomEvent<Connection>): void {
     if (dialler.isConnected(remotePeer)) timers.after(SETTLED_AFTER, () => { void renew(remotePeer) })
-  }
-
-  /**
-   * Refreshes the records of connected peers. Otherwise:
-   * 1. Six hours pass without a new stream to a connected peer, and libp2p drops the list of its protocols.
-   * 2. The peer disconnects.
-   * 3. gossipsub is notified by protocol, so it never hears of that, and keeps the peer in its mesh.
-   */
-  async function keepRecords (): Promise<void> {
-    for (const { remotePeer: peer } of connectionManager.getConnections()) {
-      await peerStore.merge(peer, {}).catch((err: unknown) => {
-        log('the record of %p could not be refreshed - %e', peer, err)
-      })
-    }
   }
 
   async function renew (peer: PeerId): Promise<void> {
@@ -73,7 +55,6 @@ export function gossipLinks ({ components, dialler, clock, random, log }: LinksC
   return {
     start () {
       events.addEventListener('connection:close', onClose)
-      timers.every(RECORD_INTERVAL, () => { void keepRecords() }, random)
     },
     stop () {
       events.removeEventListener('connection:close', onClose)
