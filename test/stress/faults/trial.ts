@@ -1,6 +1,5 @@
 // Runs specs of a copy of the project, in a network namespace of their own: code with a fault in it may send to where
-// nobody wants it to. The copy is plain JavaScript beside the TypeScript, which takes half the time of compiling it in
-// each run.
+// nobody wants it to.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -28,7 +27,7 @@ const NAMESPACE = [...process.getuid?.() === 0 ? [] : ['--map-root-user'], '--ne
 /** Spec files whose path from `test/` on matches, except those in a folder `long`. */
 export function specsOf (copy: string, pattern: RegExp): string[] {
   const files = readdirSync(join(copy, 'test'), { recursive: true, encoding: 'utf8' })
-  return files.filter(file => file.endsWith('.spec.js') && !file.includes('/long/') && pattern.test(file))
+  return files.filter(file => file.endsWith('.spec.ts') && !file.includes('/long/') && pattern.test(file))
     .sort().map(file => join('test', file))
 }
 
@@ -90,7 +89,9 @@ async function run (
     '--timeout',
     '120000',
     '--require',
-    './test/stress/faults/reach.js',
+    './scripts/test-setup.mjs',
+    '--require',
+    './test/stress/faults/reach.ts',
     '--reporter',
     'json',
     '--reporter-option',
@@ -114,8 +115,14 @@ async function run (
       cwd: copy,
       detached: true,
       stdio: 'ignore',
-      // no room to grow without end
-      env: { ...process.env, ...env, NODE_OPTIONS: '--max-old-space-size=2048' }
+      env: {
+        ...process.env,
+        ...env,
+        // only the file with the fault is compiled again
+        NODE_COMPILE_CACHE: join(copy, 'compile-cache'),
+        // a fault may allocate without end
+        NODE_OPTIONS: '--max-old-space-size=2048'
+      }
     }
   )
   const stop = (): void => { if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL') }
