@@ -416,6 +416,24 @@ describe('a write scope', () => {
     await other
   })
 
+  it('leaves callbacks behind that use the cache as usual once all writes have ended', async () => {
+    // a member warns only once
+    const cache = (await startCluster(['a'])).member('a')
+    let queries = 0
+    const count = cache.memoize('count', () => ++queries)
+    const group = cache.group('left behind', { load: key => key })
+    const warnings = await warningsOf('GroupcacheWarning', async () => {
+      const { late } = await cache.write(() => ({
+        late: sleep(10).then(async () => {
+          await group.remove('k')
+          return [await count(), await count()]
+        })
+      }))
+      expect([await late, await count()]).to.deep.equal([[1, 1], 1])
+    })
+    expect(warnings).to.deep.equal([])
+  })
+
   it('repeats its removals itself if it outlives the scope around it', async () => {
     const row = memoizeAll(cluster, table.select, ROW_TAGS)
     const inner = (): Promise<void> => table.transaction(async () => {
