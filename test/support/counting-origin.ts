@@ -44,13 +44,13 @@ export class CountingOrigin {
   }
 }
 
+type Invalidate = (group: Group<string>, key: string, options?: SignalOptions) => Promise<void>
+
 /** Each way to invalidate a value of a {@link CountingOrigin}. After `set` the value is 'set'. */
-export const INVALIDATIONS = Object.entries<
-  (group: Group<string>, key: string, options?: SignalOptions) => Promise<void>
-    >({
-      remove: (group, key, options) => group.remove(key, options),
-      removeMany: (group, key, options) => group.removeMany([key, key], options),
-      removeByTag: (group, _key, options) => group.removeByTag('t', options),
-      clear: (group, _key, options) => group.clear(options),
-      set: (group, key, options) => group.set(key, 'set', options)
-    })
+export const INVALIDATIONS = Object.entries<Invalidate>({
+  remove: (group, key, options) => group.remove(key, options),
+  removeMany: (group, key, options) => group.removeMany([key, key], options),
+  removeByTag: (group, _key, options) => group.removeByTag('t', options),
+  clear: (group, _key, options) => group.clear(options),
+  set: (group, key, options) => group.set(key, 'set', options)
+})
