@@ -1,4 +1,4 @@
-# What the gate leaves out: other versions of Node.js, frameworks, recipes, broken networks and thousands of seeds.
+# What the gate leaves out: frameworks, recipes, broken networks and thousands of seeds.
 name: All tests
 on:
   schedule:
@@ -14,7 +14,7 @@ jobs:
       - uses: actions/checkout@v7
         with: { persist-credentials: false, fetch-depth: 0 }
       - uses: actions/setup-node@v7
-        with: { node-version: 20, cache: npm }
+        with: { node-version: 26, cache: npm }
       - run: npm ci
       - run: npm run http-cache-tests
       # as root, which network namespaces need

@@ -14,7 +14,7 @@ jobs:
       - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - uses: actions/setup-node@v7
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - run: npm ci
       - run: npm run audit:bundle
       - run: npm audit --omit=dev

@@ -19,5 +19,5 @@ jobs:
       - uses: actions/checkout@v7
         with: { persist-credentials: false, fetch-depth: 0 }
       - uses: actions/setup-node@v7
-        with: { node-version: 20, cache: npm }
+        with: { node-version: 26, cache: npm }
       - run: .ci/run

@@ -22,7 +22,7 @@ jobs:
       - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - uses: actions/setup-node@v7
-        with: { node-version: 24, package-manager-cache: false, registry-url: 'https://registry.npmjs.org' }
+        with: { node-version: 26, package-manager-cache: false, registry-url: 'https://registry.npmjs.org' }
       - name: The tag, package.json and the changelog name the same version
         run: node scripts/check-release.mjs "$GITHUB_REF_NAME"
       - run: npm ci

@@ -1,7 +1,7 @@
 // The shop's queries with Prisma.
 
 import { PrismaPg } from '@prisma/adapter-pg'
-import { PrismaClient } from './generated/client.js'
+import { PrismaClient } from './generated/client.ts'
 import { PAGE_SIZE } from './shop.ts'
 import type { Filter, Product, Shop } from './shop.ts'
 import type { Groupcache } from 'groupcache'

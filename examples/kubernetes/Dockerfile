@@ -1,5 +1,5 @@
-# Node.js 24 runs TypeScript directly. A real app has its own package.json and lock file: COPY both, and RUN npm ci --omit=dev.
-FROM node:24-slim
+# Node.js runs TypeScript directly. A real app has its own package.json and lock file: COPY both, and RUN npm ci --omit=dev.
+FROM node:26-slim
 WORKDIR /app
 # The package is not on npm, where this name may be somebody else's. `npm pack` creates this file; see the README.
 COPY groupcache-*.tgz ./

@@ -10,8 +10,8 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import pg from 'pg'
-import { startPrivatePostgres } from '../../scripts/private-postgres.js'
-import { freePort } from '../free-ports.js'
+import { startPrivatePostgres } from '../../scripts/private-postgres.ts'
+import { freePort } from '../free-ports.ts'
 
 const PRODUCTS = 200
 /** Only the products up to this id are changed. */

@@ -1,5 +1,4 @@
-// One worker in PM2's cluster mode: an HTTP server on the shared port, and a cache member on its own port. It is plain
-// JavaScript, because PM2 runs TypeScript only with Node.js 22.18 and later.
+// One worker in PM2's cluster mode: an HTTP server on the shared port, and a cache member on its own port.
 
 import { createServer } from 'node:http'
 import { createGroupcache, host, stopOnSignals } from 'groupcache'

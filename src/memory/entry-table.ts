@@ -303,7 +303,6 @@ export class EntryTable<V> {
     }
     // encoders and the network hand out views, which keep larger buffers alive
     const { buffer } = value.length === value.buffer.byteLength ? value : new Uint8Array(value)
-    // before Node 24, a byte stream can detach the buffer despite this
     markAsUntransferable(buffer)
     setIn(this.longValue, slot, new Uint8Array(buffer))
   }

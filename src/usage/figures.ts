@@ -165,7 +165,7 @@ export type Figures = Valid<typeof isFigures>
 export const isFigures = object([], {
   /** The version of this package. */
   version: text,
-  /** For example `Node.js 22.1.0`. */
+  /** For example `Node.js 26.1.0`. */
   runtime: text,
   process: object(OF_PROCESS, {
     /** The option `quorum`, while the member is in contact with too few others. */

@@ -129,7 +129,7 @@ describe('a full cache', () => {
       for (const [reads, key] of keys(6, 0).entries()) {
         for (let i = 0; i < reads; i++) await group.get(key)
         const value = await group.get(key) as Uint8Array<ArrayBuffer>
-        // Node.js 24 refuses the transfer
+        // Node.js refuses the transfer
         thrownBy(() => new ReadableStream({ type: 'bytes', start: stream => { stream.enqueue(value) } }))
         expect(await group.get(key), `${size} bytes, ${reads} reads`).to.have.length(size)
       }

@@ -1,5 +1,4 @@
-// Two members that find each other, ask each other, and stop. Run with tsx: what it has to say to an operator is on
-// standard error.
+// Two members that find each other, ask each other, and stop. Their warnings go to standard error.
 
 import { randomUUID } from 'node:crypto'
 import { createGroupcache, host } from '../../src/index.ts'

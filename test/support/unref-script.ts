@@ -1,4 +1,4 @@
-// A script that asks another process for values, and is done. Run with tsx: cluster; 'mdns', 'host' or the address of
+// A script that asks another process for values, and is done. Arguments: cluster; 'mdns', 'host' or the address of
 // the other process; an address of its own; and how it ends, if not by itself: 'stop', 'exit' or 'throw'.
 
 import { bootstrap, createGroupcache, host, mdns } from '../../src/index.ts'

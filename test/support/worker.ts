@@ -1,4 +1,4 @@
-// A process of a test cluster: one member, driven over IPC by worker-process.ts. Run with tsx.
+// A process of a test cluster: one member, driven over IPC by worker-process.ts.
 
 import { bootstrap, createGroupcache, host, mdns, stopOnSignals } from '../../src/index.ts'
 import { steadyTime } from '../../src/integrations/testing/steady-clock.ts'

@@ -472,8 +472,7 @@ export interface GroupOptions<V> {
   copies?: 1 | 2 | undefined
   /**
    * Makes a value depend on the cached values that its loader, function or closure reads. A write of one of them then
-   * reaches both, and the value inherits their tags. On Node.js 20 and 22, every `await` in the process is slower while
-   * such a load runs.
+   * reaches both, and the value inherits their tags.
    *
    * With an explicit `true`, a value that is built from a failed or uncached read is cached for only a second, as that
    * of a memoized function is. `false` turns all of this off.

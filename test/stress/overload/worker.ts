@@ -1,5 +1,4 @@
 // A process of the overload tests: a member, the calls that overload it, and somebody who has nothing to do with them.
-// Run with tsx.
 
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { setImmediate as nextRound } from 'node:timers/promises'

@@ -1,5 +1,4 @@
 // A process of the long run: a member with three groups, the load that it is under, and what it measures of itself.
-// Run with tsx.
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { bootstrap, bytes, createGroupcache } from '../../../src/index.ts'
