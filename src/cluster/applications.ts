@@ -1,19 +1,30 @@
 // Names the application that this process runs. Without a cluster name, only members of one application join: all of
 // them are in the same cluster by default, and would otherwise load each other's values.
 
+import { InvalidParametersError } from '@libp2p/interface'
+import { hash } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { basename, dirname, join, resolve, sep } from 'node:path'
 import { MAX_NAME_BYTES } from '../util/constants.ts'
-import { readSystemFile } from '../util/system-file.ts'
 
+/** The error codes that say that there is no such file. */
+const MISSING: readonly unknown[] = ['ENOENT', 'ENOTDIR', 'EISDIR']
+
+/**
+ * @returns undefined if the folder's package.json is missing, invalid or has no name
+ * @throws InvalidParametersError if the file cannot be read. Going on could give two applications one name
+ */
 function packageName (folder: string): string | undefined {
+  const file = join(folder, 'package.json')
   try {
-    const { name } = JSON.parse(readSystemFile(join(folder, 'package.json')).replace(/^\uFEFF/, '')) as {
-      name?: unknown
-    }
-    return typeof name === 'string' && name !== '' ? name : undefined
-  } catch {
-    // the file is missing or invalid: the next package.json above counts
-    return undefined
+    const json = JSON.parse(readFileSync(file, 'utf8').replace(/^\uFEFF/, '')) as { name?: unknown } | null
+    return typeof json?.name === 'string' && json.name !== '' ? json.name : undefined
+  } catch (err) {
+    const { code, name } = err as NodeJS.ErrnoException
+    if (name === 'SyntaxError' || MISSING.includes(code)) return undefined
+    const message = `cluster: expected a name, or read access to ${file} to name the application, got ` +
+      `${code ?? name}. Set \`cluster\`, or allow reading the file: under --permission, with --allow-fs-read=${file}`
+    throw Object.assign(new InvalidParametersError(message), { cause: err })
   }
 }
 
@@ -24,6 +35,7 @@ function packageName (folder: string): string | undefined {
  *
  * @param script - undefined if there is none, as under `node --eval`
  * @param folder - the working directory; counts if the script belongs to a tool, such as `next start`
+ * @throws InvalidParametersError if a package.json on the way cannot be read
  */
 export function applicationOf (
   script: string | undefined,
@@ -34,7 +46,7 @@ export function applicationOf (
   const isTool = resolve(folder, script).split(sep).includes('node_modules')
   for (let at = isTool ? folder : dirname(resolve(folder, script)); ; at = dirname(at)) {
     const name = nameOf(at) ?? (at === dirname(at) ? basename(script) : undefined)
-    if (name !== undefined) return Buffer.byteLength(name) <= MAX_NAME_BYTES ? name : undefined
+    if (name !== undefined) return Buffer.byteLength(name) <= MAX_NAME_BYTES ? name : hash('sha256', name)
   }
 }
 

@@ -240,6 +240,7 @@ export interface GroupcacheInit {
    *
    * Without this option, the name is `'default'`, but only processes of the same application join. An application is
    * identified by the `name` in the nearest `package.json` above the main script, or else by that script's file name.
+   * If such a file may not be read, the start is refused.
    *
    * @default one cluster for each application
    * @example

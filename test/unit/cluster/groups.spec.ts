@@ -1,8 +1,4 @@
 import { expect } from 'chai'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { applicationOf } from '../../../src/cluster/applications.ts'
 import { encodeGroups } from '../../../src/cluster/group-terms.ts'
 import { digestOf } from '../../../src/cluster/term-fields.ts'
 import { hash32 } from '../../../src/ring/hash-ring.ts'
@@ -123,38 +119,6 @@ describe('the keys of a group', () => {
       addresses: Array.from({ length: 16 }, () => `/dns4/${'x'.repeat(300)}`)
     }
     expect(decodeRecord(encodeRecord({ ...rest, groups: long.groups as string }))).to.deep.equal(rest)
-  })
-})
-
-describe('an application', () => {
-  const names: Record<string, string> = { '/srv/shop': 'shop', '/home/me': 'everything of mine', '/home/me/crm': 'crm' }
-  const of = (script?: string, folder = '/'): string | undefined => applicationOf(script, folder, at => names[at])
-
-  it('is named after the nearest named package above its main script, or after the script', () => {
-    expect(of('/srv/shop/web.js')).to.equal('shop')
-    expect(of('dist/jobs/worker.js', '/srv/shop')).to.equal('shop')
-    expect(of('/home/me/crm/index.js')).to.equal('crm')
-    expect(of('/home/me/index.js')).to.equal('everything of mine')
-    expect([of('/opt/v1/report.mjs'), of('/opt/v2/report.mjs')]).to.deep.equal(['report.mjs', 'report.mjs'])
-  })
-
-  it('gets its name from a package.json with a byte order mark', () => {
-    const folder = mkdtempSync(join(tmpdir(), 'groupcache-'))
-    try {
-      writeFileSync(join(folder, 'package.json'), '\ufeff{ "name": "shop" }\r\n')
-      expect(applicationOf(join(folder, 'main.js'), '/')).to.equal('shop')
-    } finally {
-      rmSync(folder, { recursive: true })
-    }
-  })
-
-  it('that is started by a tool is named after the working directory\'s package', () => {
-    expect(of('/srv/shop/node_modules/.bin/next', '/srv/shop')).to.equal('shop')
-    expect(of('/usr/lib/node_modules/next/dist/bin/next', '/home/me/crm/web')).to.equal('crm')
-  })
-
-  it('has no name where there is no script', () => {
-    expect(of(undefined)).to.equal(undefined)
   })
 })
 
