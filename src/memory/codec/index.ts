@@ -21,3 +21,7 @@ export { isPlainList } from './plain.ts'
 export { isScalar } from './scalars.ts'
 /** @internal */
 export { SizeBudget } from './size-budget.ts'
+/** @internal */
+export { copyData } from './copy-data.ts'
+/** @internal */
+export { builtInTypeOf, isBuiltInData } from './data.ts'
