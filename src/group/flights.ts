@@ -2,15 +2,14 @@
 // for waiting callers (get-flight.ts) and one for loads (load-flight.ts); see group-state.ts.
 //
 // A removal of keys detaches their flights: the waiters still get the result, but nobody joins them, and the result is
-// not kept. For the removal of a tag, see tag-log.ts, and for that of a source, invalidation/dependents.ts.
+// not kept. Any other removal is looked up when the result is known; see invalidation/flight-log.ts.
 
 import { AbortError } from '@libp2p/interface'
 import { COST, type CallBudget } from '../base/call-budget.ts'
-import { coveredTags, isExpiry, sourcesOf, type Removal } from '../base/removal.ts'
+import { isExpiry, type Removal } from '../base/removal.ts'
 import { Cancellation, type Abortable } from '../util/cancellation.ts'
-import { TagLog } from './tags/tag-log.ts'
-import type { Bar } from '../invalidation/broadcast/bars.ts'
-import type { Dependents, Effect } from '../invalidation/dependents.ts'
+import { ANY_TAG } from '../util/reserved-tags.ts'
+import type { FlightLog, Verdict } from '../invalidation/flight-log.ts'
 import type { Content } from '../memory/types.ts'
 
 /** The encoded value that a flight completes with. */
@@ -55,8 +54,6 @@ export function resultOf (work: (done: OnResult) => void): Promise<FlightResult>
   })
 }
 
-const NO_LOG = new TagLog()
-
 /** A waiter that aborts only leaves. When the last waiter has left, the flight is {@link abandon}ed. */
 export class Flight<Kind extends string = string> extends Cancellation {
   readonly key: string
@@ -78,14 +75,12 @@ export class Flight<Kind extends string = string> extends Cancellation {
   private first: Wait | undefined = undefined
   private others: Set<Wait> | undefined = undefined
   protected waiters = 0
-  /** The table's serial and the raised bars when the work began. */
-  serial = 0
-  private bars!: readonly Bar[]
-  /** {@link Dependents.position} when the work began, and when the last waiter joined. */
-  private position = 0
-  private joinedAt = 0
-  /** The table's log, which a flight keeps until all its waiters have the outcome. */
-  log = NO_LOG
+  /** The position in the {@link FlightLog} at which the work began. */
+  position = 0
+  /** The work began under a bar that covers the result, whatever its tags. */
+  private isBarred = false
+  /** The first position at which a removal of the outcome was in force. All waiters share this look-up. */
+  private outdatedFrom: number | undefined = undefined
 
   /** Adds a flight to a table. The caller joins it, and then starts its work. */
   constructor (table: Flights, key: string, kind: Kind) {
@@ -94,53 +89,34 @@ export class Flight<Kind extends string = string> extends Cancellation {
     this.key = key
     this.kind = kind
     this.restart()
-    table.rules.dependents.watchers++
     table.add(this)
   }
 
   /** Forgets the removals so far. Call this only while the flight has read nothing. */
   restart (): void {
-    this.isDetached = this.table.rules.isBypassed
+    const { rules } = this.table
+    this.isDetached = rules.isBypassed
     this.isExpired = false
-    this.log = this.table.log
-    this.serial = this.log.startedAt = ++this.table.serial
-    this.position = this.table.rules.dependents.position
-    this.bars = this.table.rules.barsOver(this.key, this.table, this.kind)
+    this.position = rules.flightLog.mark()
+    this.isBarred = rules.isBarred(this.key, this.table, this.kind)
   }
 
   /** Whether no removal can have affected this flight, unless its result turns out to have new sources. */
   get isUntouched (): boolean {
-    return this.isUnnamed && this.effectOfSources(undefined) === undefined
+    return !this.isDetached && !this.isExpired && !this.isBarred && this.judge(undefined) === undefined
   }
 
-  /** Whether no removal can have named the result itself, whatever tags it has. */
-  private get isUnnamed (): boolean {
-    return !this.isDetached && !this.isExpired && !this.log.hasAfter(this.serial) && this.bars.length === 0
-  }
-
-  /**
-   * What has happened to the sources of a result.
-   * @param tags - undefined = there is no result, so the sources are those that the group is known to read
-   */
-  private effectOfSources (tags: readonly string[] | undefined, by?: number): Effect | undefined {
+  /** @param tags - undefined = there is no result, which counts as having any tag, and the group's known sources */
+  private judge (tags: readonly string[] | undefined): Verdict | undefined {
     const { rules } = this.table
-    if (rules.dependents.isQuietSince(this.position)) return undefined
-    return rules.dependents.effectOn(tags ? sourcesOf(tags) : rules.presumedSources(this.key), this.position, by)
-  }
-
-  /** Whether some waiter has joined after the removal of a source of the outcome. */
-  hasOldSource (result: FlightResult | undefined, err?: unknown): boolean {
-    return (result !== undefined && this.effectOfSources(result.tags, this.joinedAt) !== undefined) ||
-      ((result === undefined || err !== undefined) && this.effectOfSources(undefined, this.joinedAt) !== undefined)
+    if (rules.flightLog.isQuietSince(this.position)) return undefined
+    return rules.flightLog.judge(rules.name, tags ?? [ANY_TAG, ...rules.presumedSources(this.key)], this.position)
   }
 
   /** What the removals so far mean for a result with these tags. */
   fateOf (tags: readonly string[]): 'fresh' | 'stale' | 'removed' {
-    const ofSources = this.effectOfSources(tags)
-    if (this.isUnnamed) return ofSources ?? 'fresh'
-    const effects = [ofSources, this.log.effectOn(this.serial, tags), ...this.bars.map(bar => bar.effectOn(tags))]
-    if (this.isDetached || effects.includes('removed')) return 'removed'
-    return this.isExpired || effects.includes('stale') ? 'stale' : 'fresh'
+    if (this.isDetached || this.isBarred) return 'removed'
+    return this.judge(tags)?.effect ?? (this.isExpired ? 'stale' : 'fresh')
   }
 
   /** Whether a result with these tags may be kept as a fresh value. */
@@ -152,14 +128,20 @@ export class Flight<Kind extends string = string> extends Cancellation {
    * Whether a waiter has arrived after a removal that concerns the outcome. The removal of any tag concerns a failure,
    * which has no tags. It also concerns a new result with a ttl of 0, whose maker need not name its tags.
    *
-   * @param arrival - {@link Flights.serial} when the waiter arrived
+   * @param arrival - the position that the waiter has marked when it arrived
+   * @param result - that of the flight, which must be over
    * @param err - if there is a result too, that is the stale value
    */
   isTooOldFor (arrival: number, result: FlightResult | undefined, err?: unknown): boolean {
-    const tags = result?.ttl === 0 && err === undefined ? undefined : result?.tags
-    if (arrival < this.serial) return false
-    return this.hasOldSource(result, err) ||
-      this.log.hasBetween(this.serial, arrival, tags) || this.bars.some(bar => bar.effectOn(tags) !== undefined)
+    if (arrival < this.position) return false
+    if (this.isBarred) return true
+    return (this.outdatedFrom ??= this.judge(this.namesOf(result, err))?.from ?? Infinity) < arrival
+  }
+
+  private namesOf (result: FlightResult | undefined, err: unknown): readonly string[] | undefined {
+    if (result === undefined) return undefined
+    if (err !== undefined) return [...result.tags, ...this.table.rules.presumedSources(this.key)]
+    return result.ttl === 0 ? [ANY_TAG, ...result.tags] : result.tags
   }
 
   /**
@@ -168,7 +150,6 @@ export class Flight<Kind extends string = string> extends Cancellation {
    */
   join (callback: Waiter, caller?: Abortable, index = 0): Wait {
     const wait = this.list(callback, index)
-    this.joinedAt = this.table.rules.dependents.position
     this.waiters++
     this.table.countWaiters(1)
     caller?.whenAborted(reason => { this.leave(reason, wait) })
@@ -221,8 +202,6 @@ export class Flight<Kind extends string = string> extends Cancellation {
     this.onOver()
     if (this.first !== undefined) notify(this.first, result, err)
     if (this.others !== undefined) for (const wait of this.others) notify(wait, result, err)
-    this.log = NO_LOG
-    this.table.rules.dependents.watchers--
   }
 
   /** Stops the flight's work, and fails its waiters. */
@@ -248,16 +227,16 @@ function notify (wait: Wait, result: FlightResult | undefined, err: unknown): vo
  * next full collection. So the Map itself is replaced after this many deletions more than it has entries.
  */
 const RENEW_AFTER = 64
-/** The log of a table that always has flights is trimmed whenever it has doubled, and grown by this many entries. */
-const TRIM_AFTER = 1_024
 
 interface FlightRules {
-  readonly dependents: Dependents
+  /** The name of the group. */
+  readonly name: string
+  readonly flightLog: FlightLog
   /** The sources that the value of a key may have, as far as earlier loads show. */
   presumedSources (key: string): readonly string[]
   readonly budget: Pick<CallBudget, 'bytes'>
-  /** The raised bars that may concern the value of a key. Their removals count as arriving right after its start. */
-  barsOver (key: string, table: object, kind: string): readonly Bar[]
+  /** Whether a raised bar covers the value of a key, whatever its tags. */
+  isBarred (key: string, table: object, kind: string): boolean
   /** While this is true, flights start detached, and nobody joins the earlier ones. */
   readonly isBypassed: boolean
   /** Whether a get may join a flight that has a {@link Flight.divertedAt}. */
@@ -270,15 +249,10 @@ export class Flights<F extends Flight = Flight> {
   waiting = 0
   /** The number of flights that are not over. */
   size = 0
-  /** Counts the starts of flights and the logged removals, to order them. */
-  serial = 0
-  log = new TagLog()
   /** The newest flight of each key that is not over. */
   private byKey = new Map<string, Flight>()
   private deletions = 0
-  /** The size of the log when it was last trimmed. */
-  private trimmedSize = 0
-  /** Nobody joins the flights up to this serial. */
+  /** Nobody joins the flights up to this position. */
   private sharedAfter = 0
 
   constructor (rules: FlightRules) {
@@ -297,7 +271,7 @@ export class Flights<F extends Flight = Flight> {
   joinable<Kind extends F['kind']> (key: string, kind: Kind): F & { kind: Kind } | undefined {
     const flight = this.newest(key, kind)
     if (flight === undefined || flight.isDetached || flight.isExpired || this.rules.isBypassed) return undefined
-    if (flight.serial <= this.sharedAfter) return undefined
+    if (flight.position <= this.sharedAfter) return undefined
     if (flight.divertedAt === undefined || this.rules.mayJoinDiverted(key, flight.divertedAt)) return flight
     flight.isDetached = true
     return undefined
@@ -345,7 +319,6 @@ export class Flights<F extends Flight = Flight> {
     if (newer !== undefined) newer.older = older
     else if (older !== undefined) this.byKey.set(key, older)
     else this.byKey.delete(key)
-    if (this.size === 0 && this.log.size > 0) this.trimLog()
     if (++this.deletions < RENEW_AFTER + this.byKey.size) return
     this.deletions = 0
     this.byKey = new Map(this.byKey)
@@ -353,31 +326,16 @@ export class Flights<F extends Flight = Flight> {
 
   /** Lets nobody join the flights in progress. Their results are still kept, unless a removal reaches them. */
   stopSharing (): void {
-    this.sharedAfter = this.serial
+    this.sharedAfter = this.rules.flightLog.mark()
   }
 
   /** Applies a removal to the flights. Without a removal, it detaches them all. */
   detach (removal?: Removal): void {
-    if (this.byKey.size === 0) return
-    if (removal?.kind === 'tag') {
-      this.serial++
-      for (const tag of coveredTags(removal)) this.log.add(tag, isExpiry(removal) ? 'stale' : 'removed', this.serial)
-      if (this.log.size > 2 * this.trimmedSize + this.size + TRIM_AFTER) this.trimLog()
-      return
-    }
+    if (this.byKey.size === 0 || removal?.kind === 'tag') return
     for (const flight of this.all(removal?.kind === 'keys' ? removal.keys : undefined)) {
       if (removal !== undefined && isExpiry(removal)) flight.isExpired = true
       else flight.isDetached = true
     }
-  }
-
-  /** Drops the logged removals that came before all flights. */
-  private trimLog (): void {
-    const flights = this.all()
-    const oldest = flights.reduce((serial, flight) => Math.min(serial, flight.serial), Infinity)
-    this.log = flights.length === 0 ? new TagLog() : this.log.since(oldest)
-    this.trimmedSize = this.log.size
-    for (const flight of flights) flight.log = this.log
   }
 
   abort (reason: Error): void {

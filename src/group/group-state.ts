@@ -7,7 +7,6 @@ import { groupId, isOnKeys, keyDependency, kindOf, sourceOf } from '../base/depe
 import { PeerUnreachableError, isAnswer, isCircular, isLoadFailure, type KeyErrorInit } from '../base/errors.ts'
 import { aliasesOf } from '../base/key-spellings.ts'
 import { isVariant, plainKey } from '../base/variants.ts'
-import { OVER_ANY_TAGS, type Bar } from '../invalidation/broadcast/bars.ts'
 import { LoadTimes, type Usage } from '../usage/index.ts'
 import { GroupMemory } from '../memory/group-memory.ts'
 import { DEFAULT_TTL, MAX_ASKED, MAX_WAITING_GETS, UNSET_TTL } from '../util/constants.ts'
@@ -23,6 +22,7 @@ import { UncachedCalls } from './uncached-calls.ts'
 import { Versions } from './versions.ts'
 import type { Removal } from '../base/removal.ts'
 import type { Dependents } from '../invalidation/dependents.ts'
+import type { FlightLog } from '../invalidation/flight-log.ts'
 import type { Member } from '../base/types/group.ts'
 import type { Observer } from '../base/tracing.ts'
 import type { NodeMemory } from '../memory/node-memory.ts'
@@ -88,6 +88,7 @@ export class GroupState<V> {
   readonly reads: Reads
   readonly versions: Versions
   readonly dependents: Dependents
+  readonly flightLog: FlightLog
   readonly round: Round
   readonly budget: CallBudget
   /** For bursts of gets, and of questions about a key. A question may need a get, so they share no backlog. */
@@ -138,6 +139,8 @@ export class GroupState<V> {
     this.versions = new Versions(this)
     this.reads = new Reads(this)
     this.dependents = peers.bars.dependents
+    this.flightLog = this.dependents.log
+    this.flightLog.readers.add(this)
     peers.groupsById.set(groupId(name), this)
     this.round = new Round(host.clock)
     this.budget = CallBudget.of(host.clock)
@@ -178,6 +181,11 @@ export class GroupState<V> {
 
   presumedSources (key: string): readonly string[] {
     return [...this.reads.knownSources, ...this.ownDependencies(key)]
+  }
+
+  /** The positions that the group may still look up in the {@link FlightLog}. */
+  * positions (): Generator<number> {
+    for (const table of [this.gets, this.loads]) for (const flight of table.all()) yield flight.position
   }
 
   invalidateDependents (removal: Removal): void {
@@ -245,9 +253,9 @@ export class GroupState<V> {
     return isKnownElsewhere ? UNSET_TTL : DEFAULT_TTL
   }
 
-  barsOver (key: string, table: object, kind: string): readonly Bar[] {
-    if (kind === 'load' && this.isUnnotified) return OVER_ANY_TAGS
-    return this.peers.bars.over(this.name, table === this.gets ? key : undefined)
+  isBarred (key: string, table: object, kind: string): boolean {
+    if (kind === 'load' && this.isUnnotified) return true
+    return this.peers.bars.isOver(this.name, table === this.gets ? key : undefined)
   }
 
   /**

@@ -41,7 +41,7 @@ export interface LoadRequest extends LoadOrigin {
 
 /**
  * Whether a request takes the outcome of the load that it has joined. If not, it needs another load.
- * @param arrival - {@link Flights.serial} when the request first came
+ * @param arrival - the position in the flight log at which the request first came
  */
 export function isAnswered<V> (
   group: GroupState<V>, request: LoadRequest, arrival: number, flight: LoadFlight, result: FlightResult | undefined,

@@ -36,11 +36,11 @@ export class Loads<V> {
   /**
    * Joins the load of a key, or starts it. The value is stored as owned, or as a fallback if another member owns it.
    *
-   * @param arrival - {@link Flights.serial} when the request first came
+   * @param arrival - the position in the flight log at which the request first came
    * @param isSought - previous owners and replicas have been asked for it already
    * @param overdue - a load that the request does not wait for any more
    */
-  load (request: LoadRequest, arrival = this.group.loads.serial, isSought = false, overdue?: LoadFlight): void {
+  load (request: LoadRequest, arrival = this.group.flightLog.mark(), isSought = false, overdue?: LoadFlight): void {
     const { key, mode, onTurn } = request
     const joinable = this.joinable(key)
     const running = joinable === overdue ? undefined : joinable

@@ -69,7 +69,7 @@ export class Makers<V> {
     get.divertedAt ??= clock.now()
     // A run that has begun after this get is new enough for it. After a failure, all gets of a key have a turn at once
     const newest = peers.isEnabled ? gets.newest(get.key, 'run') : undefined
-    const running = newest !== undefined && newest.serial > get.serial ? newest : undefined
+    const running = newest !== undefined && newest.position > get.position ? newest : undefined
     const run = running ?? new RunFlight(gets, get.key, 'run')
     run.join((result, err) => {
       if (result !== undefined && get.isCounted && !get.isOver) counts[hasLoader ? 'loaded' : 'misses']++

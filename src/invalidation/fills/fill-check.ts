@@ -64,7 +64,7 @@ export class FillCheck {
     const { removalLog, bars, own, startRemovals, cancelled, caughtUpAt } = this.#parts
     const { group, key } = newValue
     startRemovals()
-    return bars.over(group, key).length > 0 || own.isUnlogged({ ...newValue, tags: [ANY_TAG] }, removalLog) ||
+    return bars.mayCover(group, key) || own.isUnlogged({ ...newValue, tags: [ANY_TAG] }, removalLog) ||
       cancelled().some(({ removal }) => [group, EVERY_GROUP].includes(removal.group)) || now < caughtUpAt() + LEASE
   }
 

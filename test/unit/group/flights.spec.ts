@@ -2,9 +2,10 @@ import { expect } from 'chai'
 import { Flight, Flights, NOTHING, resultOf } from '../../../src/group/flights.ts'
 import { Cancellation } from '../../../src/util/cancellation.ts'
 import { rejection } from '../../support/thrown.ts'
-import { Dependents } from '../../../src/invalidation/dependents.ts'
+import { FlightLog } from '../../../src/invalidation/flight-log.ts'
 
-const NO_SOURCES = { dependents: new Dependents(), presumedSources: () => [] }
+const flightLog = new FlightLog()
+const RULES = { name: 'g', flightLog, presumedSources: () => [], budget: { bytes: 0 }, isBypassed: false }
 
 const failureOf = (flight: Flight): Promise<Error> => rejection(resultOf(done => { flight.join(done) }))
 
@@ -14,9 +15,7 @@ describe('the single-flight table', () => {
   const start = (key: string, kind = 'plain'): Flight => new Flight(flights, key, kind)
   beforeEach(() => {
     mayJoinDiverted = true
-    flights = new Flights({
-      ...NO_SOURCES, budget: { bytes: 0 }, barsOver: () => [], isBypassed: false, mayJoinDiverted: () => mayJoinDiverted
-    })
+    flights = new Flights({ ...RULES, isBarred: () => false, mayJoinDiverted: () => mayJoinDiverted })
   })
 
   it('gives all waiters the same outcome in the same tick, and then deletes the flight', () => {
@@ -55,43 +54,21 @@ describe('the single-flight table', () => {
   })
 
   it('withholds a failure or a result with a removed tag from later waiters, and from the cache', () => {
-    const flight = start('k')
-    const before = flights.serial
-    flights.detach({ kind: 'tag', group: 'g', tag: 'red' })
     const outcomes = [{ ...NOTHING, tags: ['blue'] }, { ...NOTHING, tags: ['red'] }, undefined]
-    expect(outcomes.map(result => flight.isTooOldFor(before, result))).to.deep.equal([false, false, false])
-    expect(outcomes.map(result => flight.isTooOldFor(flights.serial, result))).to.deep.equal([false, true, true])
-    expect([flight.mayKeep(['blue']), flight.mayKeep(['blue', 'red'])]).to.deep.equal([true, false])
-  })
-
-  it('tells each of many overlapping flights of the removals since its start, and logs no others', () => {
-    const open: Flight[] = []
-    for (let i = 0; i < 5_000; i++) {
-      open.push(start(`${i}`))
-      flights.detach({ kind: 'tag', group: 'g', tag: `tag ${i}` })
-      flights.detach({ kind: 'tag', group: 'g', tag: 'all', isExpiry: true })
-      if (i < 10) continue
-      const oldest = open.shift() as Flight
-      const fates = [`tag ${i - 11}`, `tag ${i - 10}`, `tag ${i}`, 'all'].map(tag => oldest.fateOf([tag]))
-      const result = { ...NOTHING, tags: [`tag ${i - 9}`] }
-      const verdicts = open.slice(0, 2).map(({ serial }) => oldest.isTooOldFor(serial, result))
-      expect([...fates, ...verdicts].join()).to.equal('fresh,removed,removed,stale,false,true')
-      oldest.settle(NOTHING)
-    }
-    expect(flights.log.size).to.be.below(2_000)
-    for (const flight of open) flight.settle(NOTHING)
-    expect(flights.log.size).to.equal(0)
+    const all = outcomes.map(() => start('k'))
+    const before = flightLog.mark()
+    flightLog.add({ kind: 'tag', group: 'g', tag: 'red' })
+    const verdicts = (arrival: number): boolean[] => all.map((flight, i) => flight.isTooOldFor(arrival, outcomes[i]))
+    expect([verdicts(before), verdicts(flightLog.mark())]).to.deep.equal([[false, false, false], [false, true, true]])
+    expect([['blue'], ['blue', 'red']].map(tags => all[0]?.mayKeep(tags))).to.deep.equal([true, false])
   })
 
   it('withholds a result that a bar covers from all who came after its flight began', () => {
-    const bar = { effectOn: () => 'removed' as const }
-    flights = new Flights({
-      ...NO_SOURCES, budget: { bytes: 0 }, barsOver: () => [bar], isBypassed: false, mayJoinDiverted: () => true
-    })
-    const before = flights.serial
+    flights = new Flights({ ...RULES, isBarred: () => true, mayJoinDiverted: () => true })
+    const before = flightLog.mark()
     const flight = start('k')
     expect([flights.joinable('k', 'plain'), flight.mayKeep([])]).to.deep.equal([flight, false])
-    expect([before, flights.serial].map(arrival => flight.isTooOldFor(arrival, NOTHING))).to.deep.equal([false, true])
+    expect([before, flightLog.mark()].map(arrival => flight.isTooOldFor(arrival, NOTHING))).to.deep.equal([false, true])
   })
 
   it('detaches a flight that has used a source other than the owner for too long', () => {

@@ -222,9 +222,9 @@ describe('a removal', () => {
     network.onNotify = () => new Promise(() => {})
     coherence.start()
     void coherence.broadcaster.passOn([{ ticket: 1, removal: keys('k') }])
-    expect(coherence.bars.over('g', 'k')).to.have.length(1)
+    expect(coherence.bars.isOver('g', 'k')).to.equal(true)
     network.isOpen = false
     coherence.stop()
-    expect(coherence.bars.over('g', 'k')).to.have.length(0)
+    expect(coherence.bars.isOver('g', 'k')).to.equal(false)
   })
 })

@@ -5,7 +5,7 @@ import {
   anyKeyDependency, familyDependency, groupDependency, groupId, keyDependency, kindOf
 } from '../../../src/base/dependencies.ts'
 import {
-  EVERY_GROUP, concerns, sourcesOf, type Announced, type Removal, type ValueName
+  EVERY_GROUP, concerns, type Announced, type Removal, type ValueName
 } from '../../../src/base/removal.ts'
 import { Flight, Flights } from '../../../src/group/flights.ts'
 import { Bars } from '../../../src/invalidation/broadcast/bars.ts'
@@ -64,18 +64,19 @@ const INDEXES: Record<string, Index> = {
     covers (announced, { group, key, tags }) {
       const bars = new Bars()
       bars.raise(announced)
-      return bars.over(group, key).some(bar => bar.effectOn(tags) !== undefined) ||
-        bars.dependents.effectOn(sourcesOf(tags), bars.dependents.position) !== undefined
+      const { log } = bars.dependents
+      return bars.isOver(group, key) || log.judge(group, tags, log.mark()) !== undefined
     }
   },
   flights: {
     covers (announced, value) {
       const dependents = new Dependents()
       const flights = new Flights({
-        dependents,
+        name: value.group,
+        flightLog: dependents.log,
         presumedSources: () => [],
         budget: { bytes: 0 },
-        barsOver: () => [],
+        isBarred: () => false,
         isBypassed: false,
         mayJoinDiverted: () => true
       })

@@ -1,5 +1,6 @@
 // Mutations of the safeguards for loads and turns.
 
+import { FlightLog } from '../../../../src/invalidation/flight-log.ts'
 import { GroupMemory } from '../../../../src/memory/group-memory.ts'
 import { Flight, Flights } from '../../../../src/group/flights.ts'
 import { Retries } from '../../../../src/group/gets/retries.ts'
@@ -54,9 +55,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'the removal of a tag does not detach loads in progress',
     scenario: loads.tagRemovalDuringLoad,
-    apply: () => patch(Flights, 'detach', original => function (this: Flights, removal) {
-      if (removal?.kind !== 'tag') original.call(this, removal)
-    })
+    apply: () => patch(FlightLog, 'judge', () => () => undefined)
   },
   {
     name: 'a get takes the result of a load whose tag was removed before it began',

@@ -8,6 +8,7 @@ import { ReadFence } from '../../../../src/invalidation/catch-up/read-fence.ts'
 import { Broadcaster } from '../../../../src/invalidation/broadcast/broadcaster.ts'
 import { Completer } from '../../../../src/invalidation/writes/completer.ts'
 import { ClusterWriter } from '../../../../src/invalidation/writes/writer.ts'
+import { FlightLog } from '../../../../src/invalidation/flight-log.ts'
 import { Flights } from '../../../../src/group/flights.ts'
 import { Membership } from '../../../../src/membership/membership.ts'
 import { hash32 } from '../../../../src/ring/hash-ring.ts'
@@ -27,7 +28,7 @@ const missesNothing: CatchUp['syncOrDrop'] = async () => ({
 
 /** A removal of keys raises no bar over them. */
 export function barsNoKeys (): () => void {
-  return patch(Bars, 'over', original => function (this: Bars, group) { return original.call(this, group) })
+  return patch(Bars, 'isOver', original => function (this: Bars, group) { return original.call(this, group) })
 }
 
 /** A member acknowledges without passing the request on to the peers that its sender does not cover. */
@@ -55,7 +56,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a member caches a tag again before all others have removed it',
     scenario: removals.loaderBuildsOnTaggedValue,
-    apply: () => patch(Bars, 'over', () => () => [])
+    apply: () => patch(FlightLog, 'raise', () => () => nothing)
   },
   {
     name: 'a removal does not wait for acknowledgements',
