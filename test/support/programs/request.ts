@@ -1,0 +1,92 @@
+// One request of a process: the async context of its steps, and its open transactions.
+
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { transactions, type Application } from './application.ts'
+import type { Transaction, Write } from './model.ts'
+import type { World } from './world.ts'
+
+/** One `cache.write`. An inner one is a savepoint of the same transaction. */
+interface Scope {
+  readonly transaction: Transaction
+  /** The index of its first write among those of the transaction. */
+  readonly from: number
+  readonly enter: ReturnType<typeof AsyncLocalStorage.snapshot>
+  readonly body: PromiseWithResolvers<void>
+  readonly ended: Promise<void>
+}
+
+const ROLLBACK = new Error('roll back')
+
+export class Request {
+  readonly world: World
+  readonly app: Application
+  readonly #scopes: Scope[] = []
+  /** The steps that have begun. They never reject. */
+  readonly #steps: Array<Promise<void>> = []
+
+  constructor (world: World, app: Application) {
+    this.world = world
+    this.app = app
+  }
+
+  /** Begins a step, inside the innermost open `cache.write`. */
+  run (step: () => Promise<void>): Promise<void> {
+    const running = this.#inContext(step)
+    this.#steps.push(running)
+    return running
+  }
+
+  /** Waits for the steps in progress. */
+  async idle (): Promise<void> {
+    await Promise.all(this.#steps)
+  }
+
+  async begin (): Promise<void> {
+    await this.idle()
+    const transaction = this.#scopes[0]?.transaction ?? { writes: [] }
+    const entered = Promise.withResolvers<Scope['enter']>()
+    const body = Promise.withResolvers<void>()
+    const ended = this.#inContext(() => this.app.cache.write(() => transactions.run(transaction, () => {
+      entered.resolve(AsyncLocalStorage.snapshot())
+      return body.promise
+    })))
+    ended.catch(entered.reject)
+    this.#scopes.push({ transaction, from: transaction.writes.length, enter: await entered.promise, body, ended })
+  }
+
+  /** Ends the innermost `cache.write`, if there is one. */
+  async end (how: 'commit' | 'rollback'): Promise<void> {
+    await this.idle()
+    const scope = this.#scopes.pop()
+    if (scope === undefined) return
+    const { history } = this.app
+    const own = scope.transaction.writes.splice(scope.from)
+    // of the writes of one name, the last counts
+    const repeated = Array.from(new Map(own.map(write => [write.name, write])).values(), write => repetitionOf(write, how))
+    scope.transaction.writes.push(...repeated)
+    const writes = repeated.map(write => history.beginWrite(write))
+    if (how === 'commit') scope.body.resolve()
+    else scope.body.reject(ROLLBACK)
+    await scope.ended.catch((err: unknown) => { if (err !== ROLLBACK) throw err })
+    if (!this.app.hasEnded) for (const write of writes) history.endWrite(write)
+  }
+
+  /** Waits for the steps in progress, and commits. */
+  async finish (): Promise<void> {
+    do await this.end('commit')
+    while (this.#scopes.length > 0)
+  }
+
+  #inContext<T> (work: () => T): T {
+    return this.#scopes.at(-1)?.enter(work) ?? work()
+  }
+}
+
+/**
+ * The end of a `cache.write` repeats its removals. It removes what it has set if it fails, and otherwise only the other
+ * spellings of that call.
+ */
+function repetitionOf ({ sets, ...write }: Write, how: 'commit' | 'rollback'): Write {
+  const isKept = sets !== undefined && how === 'commit'
+  return { ...write, ...isKept && { sets }, spares: value => isKept && value.call === sets }
+}

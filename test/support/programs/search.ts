@@ -1,0 +1,81 @@
+// Runs generated programs, and reports those that fail.
+
+import * as fc from 'fast-check'
+import { inspect } from 'node:util'
+import { seeded } from '../seeds.ts'
+import { anyProgram, races, shortPrograms, withEachFault } from './generate.ts'
+import { showProgram, type Program } from './program.ts'
+import type { Outcome } from './world.ts'
+
+export type Run = (program: Program) => Promise<Outcome>
+
+export interface Failure {
+  readonly program: Program
+  readonly fault: string
+}
+
+/** Each takes a number, and runs the programs that it stands for. An enumeration begins again after its last. */
+export const SEARCHES = {
+  short: (run: Run, index: number) => findFailure(run, SHORT.at(index)),
+  seeds: searchSeed,
+  races: (run: Run, index: number) => searchFaults(run, RACES.at(index))
+} satisfies Record<string, (run: Run, index: number) => Promise<Failure | undefined>>
+
+/** An enumeration in a fixed random order, so that any range of it is a fair sample. */
+class Shuffled {
+  readonly #enumerate: () => Iterable<Program>
+  #programs: Program[] | undefined
+
+  constructor (enumerate: () => Iterable<Program>) {
+    this.#enumerate = enumerate
+  }
+
+  get all (): Program[] {
+    const random = seeded(1)
+    return (this.#programs ??= Array.from(this.#enumerate(), program => ({ program, rank: random() }))
+      .sort((a, b) => a.rank - b.rank).map(({ program }) => program))
+  }
+
+  at (index: number): Program {
+    return this.all[index % this.all.length] as Program
+  }
+}
+
+export const SHORT = new Shuffled(shortPrograms)
+export const RACES = new Shuffled(races)
+
+async function findFailure (run: Run, program: Program): Promise<Failure | undefined> {
+  const fault = await run(program).then(outcome => outcome.fault, (err: unknown) => `the run fails: ${inspect(err)}`)
+  return fault === undefined ? undefined : { program, fault }
+}
+
+/** Runs the program of a seed, and shrinks it if it fails. */
+async function searchSeed (run: Run, seed: number): Promise<Failure | undefined> {
+  let smallest: Failure | undefined
+  // without its default plugins, fast-check reports nothing itself
+  await fc.assert(fc.property(anyProgram, async program => {
+    const failure = await findFailure(run, program)
+    smallest = failure ?? smallest
+    return failure === undefined
+  }), { seed, numRuns: 1, noDefaultPlugins: true, plugins: [fc.unbiased()] })
+  return smallest
+}
+
+/**
+ * Runs a program as it is, and then once for each fault at each of its messages.
+ * @param stride - only every so many faults are tried
+ */
+export async function searchFaults (run: Run, program: Program, stride = 1): Promise<Failure | undefined> {
+  const { fault, messages } = await run(program)
+  if (fault !== undefined) return { program, fault }
+  for (const disturbed of withEachFault(program, messages).filter((_, i) => i % stride === 0)) {
+    const failure = await findFailure(run, disturbed)
+    if (failure !== undefined) return failure
+  }
+  return undefined
+}
+
+export function showFailure ({ program, fault }: Failure): string {
+  const argument = JSON.stringify(program).replaceAll("'", '\\u0027')
+  return `${fault}\n  ${showProgram(program)}\n  npm run simulate -- programs --replay '${argument}'`
+}

@@ -1,0 +1,209 @@
+// Runs one generated program on new members, in virtual time.
+
+import { systemClock } from '../../../src/util/clock.ts'
+import { seeded } from '../seeds.ts'
+import { VirtualClock, sleep } from '../virtual-time.ts'
+import { Application } from './application.ts'
+import { Fleet, type Member } from './fleet.ts'
+import { History } from './history.ts'
+import { ACTORS, showLine, type Actor, type Line, type Program } from './program.ts'
+import { Request } from './request.ts'
+import { STEPS, stepsFor, type Step, type StepName } from './steps.ts'
+import type { MemoryHost } from '../../../src/integrations/testing/memory-socket.ts'
+import type { Build } from './build.ts'
+
+export interface Outcome {
+  /** The first thing that the model does not allow. */
+  readonly fault: string | undefined
+  readonly trace: readonly string[]
+  /** The messages that were sent during the program's lines. */
+  readonly messages: number
+}
+
+interface Process {
+  readonly name: string
+  readonly member: Member
+  readonly app: Application
+  readonly requests: Map<Actor, Request>
+  /** Resolves if the process crashes. */
+  readonly crashed: PromiseWithResolvers<void>
+}
+
+/** The most milliseconds that a message takes. */
+const LATENCY = 4
+/** Milliseconds for which a message is held back: longer than any program takes, and too short for a suspicion. */
+const HOLD_TIME = 300
+/** Milliseconds after which a step counts as hanging. */
+const STEP_TIMEOUT = 20_000
+/** Milliseconds after a crash within which the cluster has recovered. */
+const RECOVERY_TIME = 10_000
+/** Milliseconds after its start within which a process has met the others. */
+const JOIN_TIME = 1_500
+/** These reads follow each program, in every process, after those that the program itself has made. */
+const FINAL_READS: StepName[] = ['row(7)', "row('7')", 'page()']
+
+export async function runProgram (build: Build, program: Program): Promise<Outcome> {
+  const { random } = Math
+  const clock = new VirtualClock()
+  Object.assign(build.systemClock, systemClock)
+  Math.random = seeded(program.seed)
+  build.setLimits(program.limits ?? {})
+  try {
+    return await new World(build, clock, program).run()
+  } finally {
+    clock.uninstall()
+    Math.random = random
+  }
+}
+
+export class World {
+  readonly #program: Program
+  readonly #history = new History()
+  readonly #fleet: Fleet
+  readonly #processes = new Map<string, Process>()
+  readonly #endings: Array<Promise<void>> = []
+  /** Undefined before the first line. */
+  #messages: number | undefined
+
+  constructor (build: Build, clock: VirtualClock, program: Program) {
+    this.#program = program
+    this.#fleet = new Fleet(build, clock, (from, to) => this.#onMessage(from, to))
+  }
+
+  async run (): Promise<Outcome> {
+    const { members, lines, limits = {} } = this.#program
+    const history = this.#history
+    try {
+      for (const name of ['a', 'b', 'c'].slice(0, members)) await this.#start(name)
+      await this.#fleet.settle()
+      // a full log or too many tags may cost a query; small frames may not
+      if (Object.keys(limits).some(name => name !== 'MAX_BATCH_KEYS')) history.beginLoss()
+      this.#messages = 0
+      for (const line of lines) await this.#take(line)
+      for (const process of this.#processes.values()) await this.#finish(process)
+      const messages = this.#messages
+      await this.#readEverywhere()
+      history.checkQueries()
+      return { fault: history.faults[0], trace: [...history.trace], messages }
+    } finally {
+      for (const process of this.#processes.values()) this.#kill(process)
+      await Promise.all(this.#endings)
+      // dials take turns with all other dials of the process, and have to end first
+      await sleep(JOIN_TIME)
+    }
+  }
+
+  /** Makes all values older, without the cost of the timers in that time. */
+  async age (ms: number): Promise<void> {
+    // a value that is on its way would stay young
+    for (const { requests } of this.#processes.values()) for (const request of requests.values()) await request.idle()
+    await sleep(2 * HOLD_TIME)
+    this.#history.aged += ms
+    for (const { cache } of this.#fleet.members) cache.age(ms)
+  }
+
+  /** Stops a process gracefully, after its requests. The last owner keeps running. */
+  async stop (app: Application): Promise<void> {
+    const process = this.#processOf(app)
+    if (this.#isLastOwner(process)) return
+    await this.#finish(process)
+    if (!this.#processes.delete(process.name)) return
+    this.#history.ringChanges++
+    await this.#fleet.stop(process.member)
+    app.hasEnded = true
+    setTimeout(() => { this.#history.ringChanges-- }, HOLD_TIME)
+  }
+
+  /** Kills a process, unless it is the last owner. */
+  crash (app: Application): void {
+    const process = this.#processOf(app)
+    if (this.#isLastOwner(process)) return
+    this.#history.note(`${process.name} crashes`)
+    const loss = this.#history.beginLoss()
+    setTimeout(() => { this.#history.endWrite(loss) }, RECOVERY_TIME)
+    this.#kill(process)
+  }
+
+  async #take (line: Line): Promise<void> {
+    const [actor, name, mark] = line
+    const step: Step = STEPS[name]
+    const isLeftOut = step.fits?.(this.#program.setup) === false || (actor === 'script' && step.needsFunctions === true)
+    if (isLeftOut || this.#history.faults.length > 0) return
+    const process = this.#processes.get(ACTORS[actor].process) ?? await this.#start(ACTORS[actor].process)
+    const request = process.requests.getOrInsertComputed(actor, () => new Request(this, process.app))
+    const run = (): Promise<void> => this.#watch(process, showLine(line), () => step.run(process.app, request))
+    const running = step.is === 'control' ? run() : request.run(run)
+    if (mark === undefined || step.is === 'control') await running
+  }
+
+  /** Runs a step. It must neither reject nor hang, unless its process crashes. */
+  async #watch ({ crashed, app }: Process, text: string, step: () => unknown): Promise<void> {
+    const history = this.#history
+    const timeout = Promise.withResolvers<never>()
+    const timer = setTimeout(() => { timeout.reject(new Error('it hangs')) }, STEP_TIMEOUT)
+    history.note(text)
+    try {
+      const result = await Promise.race([Promise.try(step), crashed.promise, timeout.promise])
+      history.note(`${text} ends${history.describe(result)}`)
+    } catch (err) {
+      if (!app.hasEnded) history.fail(`${text.replace(/^\w+: | &$/g, '')} fails: ${String(err)}`)
+    } finally {
+      clearTimeout(timer)
+    }
+  }
+
+  async #finish (process: Process): Promise<void> {
+    for (const [actor, request] of process.requests) await this.#watch(process, `${actor}: finish`, () => request.finish())
+  }
+
+  async #readEverywhere (): Promise<void> {
+    const { setup, lines } = this.#program
+    const reads = new Set([...lines.map(([, name]) => name), ...FINAL_READS]).intersection(new Set(stepsFor(setup, 'read')))
+    for (const actor of [...this.#processes.keys()] as Actor[]) for (const name of reads) await this.#take([actor, name])
+  }
+
+  async #start (name: string): Promise<Process> {
+    const member = await this.#fleet.start({ release: 'first', ...name === 'client' && { weight: 0 } })
+    const app = new Application(member.cache, this.#history, this.#program.setup, name !== 'script')
+    const held = this.#program.fault?.is === 'held back' ? HOLD_TIME : 0
+    if (this.#fleet.members.size > 1) this.#history.travelTime = 2 * LATENCY + held
+    this.#history.ringChanges++
+    setTimeout(() => {
+      app.hasJoined = true
+      this.#history.ringChanges--
+    }, JOIN_TIME)
+    const process = { name, member, app, requests: new Map(), crashed: Promise.withResolvers<void>() }
+    this.#processes.set(name, process)
+    return process
+  }
+
+  #kill (process: Process): void {
+    process.app.hasEnded = true
+    process.crashed.resolve()
+    this.#processes.delete(process.name)
+    this.#endings.push(this.#fleet.kill(process.member))
+  }
+
+  #processOf (app: Application): Process {
+    return this.#processes.values().find(process => process.app === app) as Process
+  }
+
+  /** Whether no other process would be left that has the functions, owns keys, and has met the cluster. */
+  #isLastOwner (process: Process): boolean {
+    return !this.#processes.values().some(other =>
+      other !== process && other.app.hasJoined && other.name !== 'client' && other.name !== 'script')
+  }
+
+  #onMessage (from: MemoryHost, to: MemoryHost): number {
+    const latency = Math.floor(Math.random() * LATENCY)
+    const { fault } = this.#program
+    if (this.#messages === undefined || this.#messages++ !== fault?.message) return latency
+    if (fault.is === 'held back') return HOLD_TIME
+    const host = fault.is === 'crashes its sender' ? from : to
+    setTimeout(() => {
+      const victim = this.#processes.values().find(({ member }) => member.host === host)
+      if (victim !== undefined) this.crash(victim.app)
+    }, 0)
+    return latency
+  }
+}
