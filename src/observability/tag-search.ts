@@ -1,5 +1,7 @@
 // Finds the values that have a tag, at all members, so that an operator can see what a removal of it would cover.
 
+import { isDependency } from '../base/dependencies.ts'
+import { coveredTags } from '../base/removal.ts'
 import { plainKey } from '../base/variants.ts'
 import { TAGGED, type TaggedKey, type TaggedPage, type TaggedQuestion } from '../rpc/messages/cluster.ts'
 import { within } from '../util/clock.ts'
@@ -21,11 +23,12 @@ export function taggedPage (
   groups: Monitored['groups'], { group: only, tag, prefix, from }: TaggedQuestion
 ): TaggedPage {
   const values: TaggedKey[] = []
+  const tags = isDependency(tag) ? [tag] : coveredTags({ tag })
   let position = 0
   let units = 0
   for (const [group, { memory }] of groups) {
     if (only !== '' && only !== group) continue
-    for (const key of memory.keysWithTag(tag)) {
+    for (const key of tags.values().flatMap(each => memory.keysWithTag(each))) {
       if (!key.startsWith(prefix) || position++ < from) continue
       values.push({ group, key: plainKey(key) })
       units += group.length + key.length

@@ -72,15 +72,11 @@ export async function hasTag (client: Client, group: string | undefined, tag: st
   return found.values.length > 0
 }
 
-/** Whether any member that answers has a key; undefined = unknown. For a memoized function, 7 also stands for "7". */
+/** Whether the removal of a key may reach any value; undefined = unknown, as at a server of 1.0. */
 export async function hasKey (client: Client, group: string, key: string): Promise<boolean | undefined> {
-  const spellings = [key, JSON.stringify(key)]
-  const locations = await Promise.all(spellings.map(key => client.get<KeyLocation>(pathOf(group, 'owner', { key }))))
-    .catch(asUnknown)
-  if (locations === undefined) return undefined
-  if (locations.some(({ cachedAt }) => cachedAt.length > 0)) return true
-  const isOwnerSilent = locations.some(({ owner, unknown }) => unknown.some(({ peerId }) => peerId === owner.peerId))
-  return isOwnerSilent ? undefined : false
+  const path = pathOf(group, 'owner', { key, dependents: '' })
+  const found = await client.get<KeyLocation & { hasDependents?: boolean }>(path).catch(asUnknown)
+  return found && (found.cachedAt.length > 0 || found.hasDependents)
 }
 
 /** A command reports its own errors, and not those of an additional look-up, which fails at an older server. */

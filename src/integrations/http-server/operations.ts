@@ -11,7 +11,7 @@ import { getMany } from './get-many.ts'
 import { valueOf } from './headers.ts'
 import { HttpError } from './http-error.ts'
 import { bodyField } from './json-body.ts'
-import { locateKey, type LocatedKey } from './locate-key.ts'
+import { hasDependents, locateKey, type LocatedKey } from './locate-key.ts'
 import { deleteValue, forwardToOrigin, getValue, putValue } from './values.ts'
 import type { Member } from '../../base/types/group.ts'
 import type { GroupRequest, KeyRequest, RequestContext, ServerState } from './context.ts'
@@ -32,7 +32,7 @@ const OPERATIONS: Readonly<Record<string, OperationHandler>> = {
   'GET key': keyInQuery(getValue),
   'PUT key': keyInQuery(putValue),
   'DELETE key': keyInQuery(deleteValue),
-  'GET owner': keyInQuery(async request => request.c.json(locationOf(request, await locateKey(request)))),
+  'GET owner': keyInQuery(findOwner),
   'GET look': keyInQuery(inspectKey),
   'GET keys': findKeys,
   'GET tagged': ({ server, c, served }) => findTagged(server, c, served.group.name),
@@ -101,6 +101,13 @@ async function keysInBody (c: RequestContext): Promise<string[]> {
     throw new InvalidParametersError(`body: expected { "keys": […] } with at most ${MAX_KEYS} strings`)
   }
   return keys
+}
+
+async function findOwner (request: KeyRequest): Promise<Response> {
+  const { c } = request
+  const location = locationOf(request, await locateKey(request))
+  if (c.req.query('dependents') === undefined) return c.json(location)
+  return c.json({ ...location, hasDependents: await hasDependents(request) })
 }
 
 /** The JSON of a key's owner, its successor, and the members that have the key in memory. */
