@@ -4,6 +4,7 @@ import { isPrivate } from '@libp2p/utils'
 import { BlockList } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { interfaceAddresses } from './addresses.ts'
+import { onLinkRanges } from './routes.ts'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 /** NAT64, Teredo and 6to4. libp2p calls them private, but they stand for any IPv4 address of the Internet. */
@@ -27,8 +28,14 @@ export function isIn (address: Multiaddr, list: BlockList): boolean {
   )
 }
 
-/** Whether an address begins with a public IP that is outside the subnets of this host's interfaces. */
-export function isForeign (address: Multiaddr, interfaces: typeof networkInterfaces = networkInterfaces): boolean {
+/**
+ * Whether an address begins with a public IP that is outside the subnets of this host. The routes count too: an address
+ * from DHCPv6 has the prefix /128, and only a route names its subnet.
+ */
+export function isForeign (
+  address: Multiaddr, interfaces: typeof networkInterfaces = networkInterfaces, routes = onLinkRanges
+): boolean {
   const isPublic = isPrivate(address) ? isIn(address, listOf(TRANSLATED)) : String(address).startsWith('/ip')
-  return isPublic && !isIn(address, listOf(interfaceAddresses(interfaces).flatMap(({ cidr }) => cidr ?? [])))
+  return isPublic && !isIn(address, listOf(interfaceAddresses(interfaces).flatMap(({ cidr }) => cidr ?? []))) &&
+    !isIn(address, listOf(routes()))
 }
