@@ -5,16 +5,23 @@ import { hash } from 'node:crypto'
 import { MAX_MEMBERS } from '../util/constants.ts'
 import { putLast } from '../util/limits.ts'
 import { userName } from '../util/system-facts.ts'
+import { isUnderTestRunner } from '../util/test-runner.ts'
 import { warnOnce } from '../util/warnings.ts'
 import type { PeerId } from '@libp2p/interface'
 
-/** What a process announces. A member that belongs to every deployment announces none. */
+/** What a process announces. */
 interface Deployment {
-  readonly isTest: boolean
-  /** 'undecided' = it has no NODE_ENV, and is still looking for a member on its machine. */
-  readonly environment: string
+  /** undefined = a store or a command, which serves every kind, stage and user. */
+  readonly kind: string | undefined
+  /** 'production' or 'other'; 'undecided' = it has no NODE_ENV, and is still looking for a member on its machine. */
+  readonly stage: string
   /** A hash of the user's name; '' = the name is unknown. */
   readonly user: string
+  /**
+   * The NODE_ENV that it has, or has taken over; '' = none so far. undefined = it is not kept apart by NODE_ENV: a
+   * test, a configured process, or a member of 1.0.
+   */
+  readonly environment: string | undefined
 }
 
 /** A process that has answered a query. */
@@ -24,32 +31,33 @@ export interface Announcer {
   readonly address: string
   /** It runs on this machine. */
   readonly isLocal: boolean
-  /** See {@link Deployments.announcement}. */
-  readonly announcement: string | undefined
+  /** See {@link Deployments.attributes}. */
+  readonly attributes: readonly string[]
 }
 
 export interface DeploymentInit {
   readonly cluster: string
   /** The user has set `secret`, `allow` or `discovery`, so only tests are kept apart. */
   readonly isConfigured?: boolean
-  /** A store serves whoever finds it, unless a test has created it. */
+  /** A store serves every kind of process, unless a test has created it. */
   readonly isStore?: boolean
   /** `groupcache store` or `serve`. */
   readonly isCommand?: boolean
   readonly env?: NodeJS.ProcessEnv
+  readonly execArgv?: string[]
   readonly user?: () => string | undefined
 }
 
-const ANNOUNCEMENT = /^deployment=(test|app),(\w+),(\w*)/
-const TEST_VARIABLES = ['JEST_WORKER_ID', 'VITEST', 'NODE_TEST_CONTEXT']
+type IsMember = (id: PeerId) => boolean
+
+const DEPLOYMENT = /^deployment=(test|app),(\w+),(\w*)/
+const ENVIRONMENT = 'environment='
+const MAX_ENVIRONMENT_LENGTH = 200
 const USER_HASH_LENGTH = 12
-const HOW_TO_JOIN = {
-  test: 'To join them, list its address with bootstrap()',
-  other: 'To join them, give both NODE_ENV=production, or the same `secret`'
-}
 
 export class Deployments {
-  #own: Deployment | undefined
+  /** Replaced at each change. */
+  own: Deployment
   readonly #isConfigured: boolean
   /** Without NODE_ENV, this process takes over the environment of a member on its machine. */
   readonly #mayAdopt: boolean
@@ -57,96 +65,161 @@ export class Deployments {
   readonly #heard = new Map<string, Announcer & Deployment>()
 
   constructor (init: DeploymentInit) {
-    const { cluster, isConfigured = false, isStore, isCommand, env = process.env, user = userName } = init
-    const { NODE_ENV = '' } = env
-    const isTest = NODE_ENV === 'test' || TEST_VARIABLES.some(name => (env[name] ?? '') !== '')
+    const { cluster, isConfigured = false, isStore, isCommand, user = userName } = init
+    const { env = process.env, execArgv = process.execArgv } = init
+    const environment = encodeURIComponent(env.NODE_ENV ?? '').slice(0, MAX_ENVIRONMENT_LENGTH)
+    const isTest = environment === 'test' || isUnderTestRunner({ env, execArgv })
     const name = user()
     this.#isConfigured = isConfigured
-    this.#mayAdopt = NODE_ENV === '' && !isConfigured
-    if (isCommand === true || (isStore === true && !isTest)) return
-    this.#own = {
-      isTest,
-      environment: NODE_ENV === 'production' ? NODE_ENV : this.#mayAdopt ? 'undecided' : 'other',
-      user: name === undefined ? '' : hash('sha256', `${cluster} ${name}`).slice(0, USER_HASH_LENGTH)
+    this.#mayAdopt = environment === '' && !isConfigured
+    this.own = {
+      kind: isCommand === true || (isStore === true && !isTest) ? undefined : isTest ? 'test' : 'app',
+      stage: this.#mayAdopt ? 'undecided' : stageOf(environment),
+      user: name === undefined ? '' : hash('sha256', `${cluster} ${name}`).slice(0, USER_HASH_LENGTH),
+      environment: isTest || isConfigured ? undefined : environment
     }
   }
 
-  /** The TXT string that describes this process. */
-  get announcement (): string | undefined {
-    return this.#own && textOf(this.#own)
+  /** The TXT strings that describe this process. */
+  get attributes (): string[] {
+    return attributesOf(this.own)
   }
 
   get isUndecided (): boolean {
-    return this.#own?.environment === 'undecided'
+    return this.own.stage === 'undecided'
   }
 
-  get isProduction (): boolean {
-    return this.#own?.environment === 'production'
+  /** Whether a process without NODE_ENV has something to take over from this one. */
+  get hasEnvironment (): boolean {
+    return this.own.stage === 'production' || isSet(this.own)
   }
 
-  /** Call this if no member on this machine has answered in time. */
+  /** Call this if no production member on this machine has answered in time. */
   decide (): void {
-    if (this.#own?.environment === 'undecided') this.#own = { ...this.#own, environment: 'other' }
+    if (!this.isUndecided) return
+    const model = this.#heard.values().find(each => each.isLocal && isSet(each))
+    if (model !== undefined && this.own.environment === '') this.#adopt(model)
+    else this.own = { ...this.own, stage: 'other' }
   }
 
   /**
-   * Takes in a process's answer, which may change this process's {@link announcement}.
-   * @returns whether to dial it; undefined = one of the two is undecided
+   * Takes in a process's answer, which may change this process's {@link attributes}.
+   * @returns whether to dial it; undefined = one of the two may still take over an environment
    */
-  hear (peer: Announcer, isMember: boolean): boolean | undefined {
-    const [, kind, environment = '', user = ''] = ANNOUNCEMENT.exec(peer.announcement ?? '') ?? []
-    if (kind === undefined) return true
-    const other = { isTest: kind === 'test', environment, user }
-    putLast(this.#heard, peer.id.toString(), { ...peer, ...other }, MAX_MEMBERS)
-    const own = this.#own
-    if (own === undefined) return true
-    if (own.isTest === other.isTest) {
-      // a worker may have started before the server of its machine
-      const isModel = environment === 'production' || (this.isUndecided && environment !== 'undecided')
-      if (peer.isLocal && this.#mayAdopt && isModel) this.#own = other
-      if (peer.isLocal || this.#isConfigured) return true
-      if (this.isUndecided || environment === 'undecided') return undefined
+  hear (peer: Announcer, isMember: IsMember): boolean | undefined {
+    const other = { ...peer, ...deploymentIn(peer.attributes) }
+    putLast(this.#heard, peer.id.toString(), other, MAX_MEMBERS)
+    if (peer.isLocal && this.#mayAdopt) this.#considerModel(other, isMember)
+    const { own } = this
+    let difference = this.#differenceOf(own, other, peer.isLocal)
+    if (peer.isLocal && own.environment === '' && isSet(other)) {
+      if (this.isUndecided) return undefined
+      difference = `it has NODE_ENV=${other.environment}, unlike the members of this one`
     }
-    const difference = differenceOf(own, other)
-    if (difference !== undefined && !isMember) {
-      warnOnce(
-        'GROUPCACHE_OTHER_DEPLOYMENT',
-        `this process has passed over the one at ${peer.address}, and shares no values or writes with it: ` +
-          `${difference}. ${own.isTest === other.isTest ? HOW_TO_JOIN.other : HOW_TO_JOIN.test}`
-      )
-    }
+    // a process that two environments dial would connect them, so it chooses one first
+    if (peer.isLocal && isSet(own) && other.environment === '') return undefined
+    const isRemotePair = !peer.isLocal && !this.#isConfigured && own.kind !== undefined && own.kind === other.kind
+    if (isRemotePair && (this.isUndecided || other.stage === 'undecided')) return undefined
+    if (difference !== undefined && !isMember(peer.id)) this.#warnOfPassing(other, difference)
     return difference === undefined
   }
 
   /** Warns if the cluster has members that would not have dialled each other, because some process connects them. */
-  checkMembers (isMember: (id: PeerId) => boolean): void {
-    const members = [...this.#heard.values()].filter(({ id }) => isMember(id))
-    const all = [...this.#own === undefined ? [] : [{ ...this.#own, address: 'this one', isLocal: true }], ...members]
-      .filter(({ environment }) => environment !== 'undecided')
+  checkMembers (isMember: IsMember): void {
+    const members = this.#heard.values().filter(({ id }) => isMember(id))
+    const all = [{ ...this.own, address: 'this one', isLocal: true }, ...members]
+      .filter(({ stage }) => stage !== 'undecided')
     // one of each kind is enough, so the pairs stay few
-    const kinds = [...new Map(all.map(each => [`${each.isLocal} ${textOf(each)}`, each])).values()]
+    const kinds = [...new Map(all.map(each => [`${each.isLocal} ${attributesOf(each).join()}`, each])).values()]
     for (const a of kinds) {
-      const b = kinds.find(b => a.isTest !== b.isTest ||
-        (!this.#isConfigured && !(a.isLocal && b.isLocal) && differenceOf(a, b) !== undefined))
-      if (b === undefined) continue
-      warnOnce(
-        'GROUPCACHE_MIXED_DEPLOYMENTS',
-        `two members, ${a.address} and ${b.address}, share their values although ${differenceOf(a, b)}. ` +
-          'If their databases differ, give each deployment its own `cluster` name'
-      )
-      return
+      for (const b of kinds) {
+        const difference = this.#differenceOf(a, b, a.isLocal && b.isLocal)
+        if (difference === undefined) continue
+        warnOnce(
+          'GROUPCACHE_MIXED_DEPLOYMENTS',
+          `two members, ${a.address} and ${b.address}, share their values although ${difference}. ` +
+            'If their databases differ, give each deployment its own `cluster` name'
+        )
+      }
     }
+  }
+
+  /**
+   * Takes over the environment of a process on this machine, which may have started later, as a server after its
+   * worker. That happens once, because this process would carry the values of one environment into the next.
+   */
+  #considerModel (other: Announcer & Deployment, isMember: IsMember): void {
+    const { own } = this
+    if (isSet(own)) return
+    if (own.environment === '' && isSet(other)) {
+      const isBound = this.#heard.values().some(each => areApart(each, other) && isMember(each.id))
+      // production is preferred, so another environment has to wait for decide()
+      if (!isBound && (!this.isUndecided || other.stage === 'production' || isMember(other.id))) this.#adopt(other)
+    } else if (own.kind !== undefined && own.kind === other.kind && other.stage !== 'undecided') {
+      if (other.stage !== own.stage && (other.stage === 'production' || this.isUndecided)) this.#adopt(other)
+    }
+  }
+
+  #adopt ({ kind, stage, user, environment }: Deployment): void {
+    const { own } = this
+    this.own = {
+      kind: own.kind,
+      stage,
+      user: kind === undefined ? own.user : user,
+      environment: own.environment === undefined ? undefined : environment ?? ''
+    }
+  }
+
+  /** Why two processes belong to different deployments; undefined = they do not. */
+  #differenceOf (a: Deployment, b: Deployment, isOneMachine: boolean): string | undefined {
+    if (areApart(a, b)) return `one has NODE_ENV=${a.environment}, and the other NODE_ENV=${b.environment}`
+    if (a.kind === undefined || b.kind === undefined) return undefined
+    if (a.kind !== b.kind) return 'only one of them is a test'
+    if (isOneMachine || this.#isConfigured) return undefined
+    if (a.stage !== b.stage) return 'only one of them has NODE_ENV=production'
+    const isSameUser = a.user === b.user || a.user === '' || b.user === ''
+    return a.stage === 'production' || isSameUser ? undefined : 'they run as different users'
+  }
+
+  #warnOfPassing (other: Announcer & Deployment, difference: string): void {
+    const isGuess = this.#mayAdopt && other.isLocal && areApart(this.own, other)
+    const nodeEnv = other.isLocal ? 'the same NODE_ENV' : 'NODE_ENV=production'
+    const advice = isGuess
+      ? `This process has no NODE_ENV, and has taken ${this.own.environment} from several on its machine: set NODE_ENV`
+      : (this.own.kind === 'test') === (other.kind === 'test')
+          ? `To join them, give both ${nodeEnv}, or the same \`secret\``
+          : 'To join them, list its address with bootstrap()'
+    warnOnce(
+      'GROUPCACHE_OTHER_DEPLOYMENT',
+      `this process has passed over the one at ${other.address}, and shares no values or writes with it: ` +
+        `${difference}. ${advice}`,
+      isGuess ? 'several environments' : ''
+    )
   }
 }
 
-function textOf ({ isTest, environment, user }: Deployment): string {
-  return `deployment=${isTest ? 'test' : 'app'},${environment},${user}`
+function stageOf (environment: string | undefined): string {
+  return environment === 'production' ? environment : 'other'
 }
 
-/** Why two processes on different machines belong to different deployments; undefined = they do not. */
-function differenceOf (a: Deployment, b: Deployment): string | undefined {
-  if (a.isTest !== b.isTest) return 'only one of them is a test'
-  if (a.environment !== b.environment) return 'only one of them has NODE_ENV=production'
-  const isSameUser = a.user === b.user || a.user === '' || b.user === ''
-  return a.environment === 'production' || isSameUser ? undefined : 'they run as different users'
+function isSet ({ environment = '' }: Deployment): boolean {
+  return environment !== ''
+}
+
+function areApart (a: Deployment, b: Deployment): boolean {
+  return isSet(a) && isSet(b) && a.environment !== b.environment
+}
+
+function attributesOf ({ kind, stage, user, environment }: Deployment): string[] {
+  return [
+    ...kind === undefined ? [] : [`deployment=${kind},${stage},${user}`],
+    ...environment === undefined ? [] : [ENVIRONMENT + environment]
+  ]
+}
+
+function deploymentIn (attributes: readonly string[]): Deployment {
+  const environment = attributes.find(text => text.startsWith(ENVIRONMENT))?.slice(ENVIRONMENT.length)
+  const [, kind, stage = stageOf(environment), user = ''] =
+    attributes.map(text => DEPLOYMENT.exec(text)).find(match => match !== null) ?? []
+  return { kind, stage, user, environment }
 }

@@ -2,7 +2,7 @@
 // to a member. Its writes then reach nobody.
 
 import { hostAndPort } from '../transport/addresses.ts'
-import { warn } from '../util/warnings.ts'
+import { warn, warnNow } from '../util/warnings.ts'
 import type { Clock, Timer } from '../util/clock.ts'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
@@ -31,7 +31,11 @@ export class Isolation {
   }
 
   get isIsolated (): boolean {
-    return this.#isLongAlone && this.#lists.size > 0 && !this.#init.includesSelf(this.#listed)
+    return this.#isLongAlone && this.#isUnlisted
+  }
+
+  get #isUnlisted (): boolean {
+    return this.#lists.size > 0 && !this.#init.includesSelf(this.#listed)
   }
 
   get #listed (): Multiaddr[] {
@@ -52,11 +56,23 @@ export class Isolation {
       this.#isLongAlone = true
       if (!this.isIsolated) return
       const problem = `this member has found no other for ${ISOLATED_AFTER / 1_000} s, so its writes reach nobody`
-      warn('GROUPCACHE_ISOLATED', `${problem}: ${this.#init.refusal()?.message ?? this.#likelyCause()}`)
+      warn('GROUPCACHE_ISOLATED', `${problem}: ${this.#likelyCause()}`)
     }, ISOLATED_AFTER)
   }
 
+  /**
+   * Call when the node or its process ends. A job does not live until the other warning.
+   * @param writes - how many have reached nobody since a member last joined, which learns of earlier ones
+   */
+  warnOfUnheard (writes: number): void {
+    if (writes === 0 || !this.#isUnlisted) return
+    const problem = `this member ends, and ${writes} of its writes reached nobody, so running members may be outdated`
+    warnNow('GROUPCACHE_ISOLATED', `${problem}: ${this.#likelyCause()}`)
+  }
+
   #likelyCause (): string {
+    const refusal = this.#init.refusal()
+    if (refusal !== undefined) return refusal.message
     const listed = this.#listed
     const own = this.#init.addresses()
     const [first] = listed

@@ -52,7 +52,7 @@ export class NameRecords {
    * reuses its last answer, and `failure` reports it.
    *
    * @param names - the forms of the host name to try, in order
-   * @throws Error with the reason, if there is no address
+   * @throws Error with the reason, if a query has failed and there is no address
    */
   async addresses (
     resolver: NameResolver,
@@ -126,7 +126,7 @@ export class NameRecords {
     this.#known = answers
     const addresses = [...new Set(found.flat())].sort()
     const failure = failures.size === 0 ? undefined : errorOf(hostname, [...failures.values()])
-    if (addresses.length === 0) throw failure ?? new Error(`${hostname} has no address`)
+    if (addresses.length === 0 && failure !== undefined) throw failure
     return { addresses, failure }
   }
 }

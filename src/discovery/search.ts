@@ -1,16 +1,18 @@
 // Tracks a node's first search for members. Until it has ended, the node may not know the cluster that is running, so
 // its writes are not complete.
 
-import { HandshakeRefusedError, notStarted } from '../base/errors.ts'
+import { HandshakeRefusedError, messageOf, notStarted } from '../base/errors.ts'
 import { readableAddress } from '../transport/addresses.ts'
 import { AwakeClock } from '../util/awake-clock.ts'
-import { nextRound, type Clock, type Timer } from '../util/clock.ts'
-import { warnOnce } from '../util/warnings.ts'
+import { nextRound, within, type Clock, type Timer } from '../util/clock.ts'
+import { warn, warnOnce } from '../util/warnings.ts'
 
 /** Milliseconds within which members on this machine or network answer a discovery query. */
 const ANSWER_TIME = 1_200
 /** Milliseconds within which the searches of processes that have started together end. */
 const START_SPREAD = 5_000
+/** Milliseconds from the start for which a failed look-up is retried, and between two attempts. */
+const LOOK_UP = { patience: 5_000, delay: 400 }
 
 export class Search {
   /** Running members have had the time to answer, or one of them has. */
@@ -29,6 +31,8 @@ export class Search {
   #hasMember = false
   #hasSettledMember = false
   #settledAt = -Infinity
+  #retryUntil = -Infinity
+  #hasWarnedOfLookUp = false
   #pending = 0
   #hasWaited = false
   #timer: Timer | undefined
@@ -72,8 +76,9 @@ export class Search {
 
   /** Call before the node accepts writes. @param hasSources - false = there is nothing to wait for */
   open (hasSources: boolean): void {
-    this.#isCutOff = this.#hasMember = this.#hasSettledMember = false
+    this.#isCutOff = this.#hasMember = this.#hasSettledMember = this.#hasWarnedOfLookUp = false
     this.#refusal = undefined
+    this.#retryUntil = this.#clock.now() + LOOK_UP.patience
     this.hasAnswers = !hasSources
     if (hasSources) this.#first = Promise.withResolvers()
   }
@@ -137,6 +142,38 @@ export class Search {
       end()
     })
     return work
+  }
+
+  /**
+   * Runs a look-up, and retries it during the first search: a failure does not show that there are no members. Warns if
+   * the time runs out. The caller has to {@link follow} the result.
+   *
+   * @param isFailure - false for an error that is an answer, such as an unknown name or a closed port
+   */
+  readonly retryLookUp = async <T>(lookUp: () => Promise<T>, isFailure = (_err: unknown) => true): Promise<T> => {
+    const timeLeft = (): number => this.#retryUntil - this.#clock.now()
+    for (let attempt = lookUp(); ;) {
+      try {
+        return await attempt
+      } catch (err) {
+        const { ending } = this
+        if (ending === undefined || !isFailure(err)) throw err
+        if (timeLeft() <= 0) {
+          this.#warnOfLookUp(err)
+          throw err
+        }
+        await within(this.#clock, Math.min(LOOK_UP.delay, timeLeft()), ending, () => {})
+        if (this.ending !== ending) throw err
+        attempt = within(this.#clock, timeLeft() + LOOK_UP.delay, lookUp(), () => { throw err })
+      }
+    }
+  }
+
+  #warnOfLookUp (err: unknown): void {
+    if (this.#hasWarnedOfLookUp) return
+    this.#hasWarnedOfLookUp = true
+    const problem = `the look-up of members has failed for ${LOOK_UP.patience / 1_000} s: ${messageOf(err)}`
+    warn('GROUPCACHE_DISCOVERY_FAILED', `${problem}. Until it succeeds, writes resolve without reaching them`)
   }
 
   #check (): void {

@@ -4,11 +4,12 @@
 import { Concurrency } from '../util/concurrency.ts'
 import { dropOldest } from '../util/limits.ts'
 import { MAX_LIST_DIALS, MAX_MEMBERS } from '../util/constants.ts'
-import { show } from '../base/errors.ts'
+import { messageOf, show } from '../base/errors.ts'
 import { AddressList, type Whose } from './address-list.ts'
 import { readList } from './read-list.ts'
 import { FailureFilter } from '../base/failure-filter.ts'
 import { within, type Clock } from '../util/clock.ts'
+import { warn } from '../util/warnings.ts'
 import type { Discovery, DiscoverySource } from '../base/types/groupcache.ts'
 import type { SourceContext } from './context.ts'
 import type { Isolation } from './isolation.ts'
@@ -94,12 +95,16 @@ export class Sources {
     )
   }
 
-  /** Waits for a step of source number `i`, but not for long, and only logs a failure. */
-  async #isolated (i: number, step: string, work: () => Promise<void>): Promise<void> {
+  /** Waits for a step of source number `i`, but not for long, and only reports a failure. */
+  async #isolated (i: number, step: 'start' | 'stop', work: () => Promise<void>): Promise<void> {
     const { discovery, clock, context: { log } } = this.#init
     const what = `discovery source ${i + 1} of ${discovery.length}`
     await within(clock, SOURCE_TIMEOUT, work(), () => { log.error(`${what} is slow to ${step}, continuing`) })
-      .catch((err: unknown) => { log.error(`${what} failed to ${step}, continuing without it - %e`, err) })
+      .catch((err: unknown) => {
+        log.error(`${what} failed to ${step}, continuing without it - %e`, err)
+        if (step !== 'start') return
+        warn('GROUPCACHE_DISCOVERY_FAILED', `${what} failed to start: ${messageOf(err)}. Writes may miss members`)
+      })
   }
 
   #contextOf (found: Findings): SourceContext {

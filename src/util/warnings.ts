@@ -17,6 +17,12 @@ export function warn (code: string, message: string): void {
   process.emitWarning(escaped(message), warningOf(code))
 }
 
+/** Like {@link warn}, but also works while the process exits: `process.emitWarning` waits for the next tick. */
+export function warnNow (code: string, message: string): void {
+  const { type: name, ...labels } = warningOf(code)
+  process.emit('warning', Object.assign(new Error(escaped(message)), { name, ...labels }))
+}
+
 /** Wraps `emit` so that it runs once for each code and subject, for at most `maxSubjects` per code. */
 export function deduplicated (emit: Warn, maxSubjects = Infinity): Warn {
   const emitted = new Map<string, Set<string>>()

@@ -114,6 +114,28 @@ describe('the command line', () => {
     expect(await output('remove users absent')).to.equal('found nothing for absent of users\n')
   })
 
+  it('remove reports every value that it reaches: other spellings, and what was built from the key', async () => {
+    const { cache } = await openServer()
+    let runs = 0
+    const product = cache.memoize('product', (..._args: unknown[]) => ++runs)
+    const rates = cache.group('rates', { ttl: '1h', maxBytes: '50kB', load: () => 'x'.repeat(100_000) })
+    const total = cache.memoize('total', async () => (await rates.get('eur'))?.length)
+    const { url } = await openAt(cache, { groups: 'all' })
+    expect(cache.stats().groups).to.have.keys('default', 'product', 'rates', 'total')
+    const calls: Array<[typed: string, args: unknown[]]> = [
+      ['"acme",7', ['acme', 7n]], ['{"a":1,"b":2}', [{ b: 2, a: 1 }]], ['8n', [8]]
+    ]
+    for (const [typed, args] of calls) {
+      const before = await product(...args)
+      expect(await output(`remove product ${typed} -u ${url}`)).to.equal(`removed ${typed} of product\n`)
+      expect(await product(...args)).to.be.above(before)
+    }
+    expect(await output(`remove product 99 -u ${url}`)).to.equal('found nothing for 99 of product\n')
+    await total()
+    expect(await rates.has('eur'), 'the source is too large to be kept').to.equal(false)
+    expect(await output(`remove rates eur -u ${url}`)).to.equal('removed eur of rates\n')
+  })
+
   it('inspect says why a value is missing, and what a present one was built from', async () => {
     const cluster = await testCluster(2)
     const [here, there] = cluster.nodes.map((cache, release) => {

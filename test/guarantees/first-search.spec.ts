@@ -3,7 +3,9 @@
 import { prometheusMetrics } from '@libp2p/prometheus-metrics'
 import { expect } from 'chai'
 import { Registry } from 'prom-client'
-import { HandshakeRefusedError, bootstrap, pull, type Discovery, type DiscoveryContext } from '../../src/index.ts'
+import {
+  HandshakeRefusedError, bootstrap, pull, type Discovery, type DiscoveryContext, type PullFunction
+} from '../../src/index.ts'
 import { rejection } from '../support/thrown.ts'
 import { startCluster, useVirtualTime, type MemberOptions } from '../support/virtual-cluster.ts'
 import { duration, isPending, sleep } from '../support/virtual-time.ts'
@@ -170,6 +172,66 @@ describe('a write after the first search', () => {
     await rejection(source.context().follow?.(dial) ?? dial)
     expect(await duration(rows.script.remove('k'))).to.be.below(10)
   })
+})
+
+describe('a look-up that fails during the first search', () => {
+  useVirtualTime()
+
+  it('is retried, so a write reaches the members that it lists at last', async () => {
+    let lookUp = (): string[] => { throw new Error('SERVFAIL') }
+    const { cluster, rows } = await setUp({ discovery: [pull(() => lookUp())] })
+    const removing = rows.script.remove('k')
+    await sleep(3_000)
+    expect(await isPending(removing)).to.equal(true)
+    cluster.heal()
+    lookUp = () => cluster.member('service').multiaddrs.map(String)
+    await removing
+    expect(await rows.service.get('k')).to.equal('new')
+  })
+
+  let calls = 0
+  const failures: Array<[string, PullFunction]> = [
+    ['throws', () => { throw new Error('no such table') }],
+    ['has only invalid addresses', () => ['nonsense']],
+    ['throws, and then hangs', () => calls++ === 0 ? Promise.reject(new Error('no')) : new Promise(() => {})]
+  ]
+  for (const [name, lookUp] of failures) {
+    it(`lets writes resolve after five seconds, with a warning, if it ${name}`, async () => {
+      const warnings = await warningsOf('GROUPCACHE_DISCOVERY_FAILED', async () => {
+        const { rows } = await setUp({ discovery: [pull(lookUp)] })
+        expect(await duration(rows.script.remove('k'))).to.be.within(4_000, 6_000)
+        expect(await duration(rows.script.remove('k'))).to.be.below(10)
+      })
+      expect(warnings).to.have.length(1)
+    })
+  }
+
+  it('differs from an empty list, which is an answer', async () => {
+    const { rows } = await setUp({ discovery: [pull(() => [])] })
+    expect(await duration(rows.script.remove('k'))).to.be.below(2_000)
+  })
+})
+
+describe('a process that ends without a member', () => {
+  useVirtualTime()
+
+  const withSelf: Discovery = context => pull(() => context.addresses())(context)
+  const runs: Array<[string, Discovery[], writes: boolean, joins: boolean, warnings: number]> = [
+    ['warns of its write if it is not on its list', [bootstrap(['10.9.9.9:4999'])], true, false, 1],
+    ['warns of its write if its list is empty', [pull(() => [])], true, false, 1],
+    ['is silent if it is listed itself', [withSelf], true, false, 0],
+    ['is silent without a list', [], true, false, 0],
+    ['is silent if it has met a member since its write', [pull(() => [])], true, true, 0],
+    ['is silent without a write', [pull(() => [])], false, false, 0]
+  ]
+  for (const [name, discovery, writes, joins, count] of runs) {
+    it(name, async () => {
+      const cluster = await startCluster<'job' | 'late'>(['job'], { discovery })
+      if (writes) await cluster.member('job').removeByTag('rows')
+      if (joins) await cluster.add('late', { discovery: [] }).then(() => cluster.stop('late'))
+      expect(await warningsOf('GROUPCACHE_ISOLATED', () => cluster.stop('job'))).to.have.length(count)
+    })
+  }
 })
 
 describe('a process that stays alone', () => {

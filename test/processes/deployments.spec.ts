@@ -101,10 +101,49 @@ describe('processes with default options', function () {
     await expectPair(await start(b), await start(a))
   })
 
-  it('warn if one of them connects two deployments', async () => {
+  it('keep staging and production apart on one machine, where a job joins production and warns', async () => {
+    const [staging, production] = [await start(a, { NODE_ENV: 'staging' }), await start(a, PRODUCTION)]
+    const job = await start(a)
+    for (const member of [staging, production, job]) await untilWarned(member, 'GROUPCACHE_OTHER_DEPLOYMENT')
+    await expectPair(production, job)
+    expect(await sizes(staging)).to.deep.equal([1])
+  })
+
+  it('find a server without NODE_ENV, also if they listen nowhere', async () => {
+    const [server, client] = [await start(a), run(a, { NODE_ENV: 'development' })]
+    await client('start', { weight: 0, listen: [] })
+    await expectPair(server, client)
+  })
+
+  it('warn if a store connects two deployments', async () => {
+    await run(lan.addHost(0))('start', { store: true })
     await start(a, PRODUCTION)
-    await start(b, { NODE_ENV: 'development' })
-    await untilWarned(await start(b, PRODUCTION), 'GROUPCACHE_MIXED_DEPLOYMENTS')
+    await untilWarned(await start(b, { NODE_ENV: 'development' }), 'GROUPCACHE_MIXED_DEPLOYMENTS')
+  })
+
+  it('find each other without a route for multicast, and with a default route into another network', async () => {
+    for (const host of [a, b]) ip(host, 'route delete 224.0.0.0/4', '-6 address flush dev eth0')
+    ip(b, 'link add wan0 type veth peer name wan1', 'address add 10.231.8.1/24 dev wan0', 'link set wan1 up')
+    ip(b, 'link set wan0 up', 'route add default via 10.231.8.254')
+    await expectPair(await start(a), await start(b))
+  })
+
+  it('admit a neighbour whose subnet only a route names, as with DHCPv6', async () => {
+    for (const [i, host] of [a, b].entries()) {
+      ip(host, 'address flush dev eth0', `address add 2a00:1:2:3::${i + 1}/128 nodad dev eth0`)
+      ip(host, 'route add 2a00:1:2:3::/64 dev eth0')
+    }
+    await expectPair(await start(a), await start(b))
+  })
+
+  it('warn if a listed name cannot be looked up, and when they exit after a write that reached nobody', () => {
+    const script = `const { createGroupcache, bootstrap } = await import('${ENTRY.href}')
+      const cache = await createGroupcache({ cluster: 'shop', discovery: [bootstrap(['shop.example:4001'])] })
+      await cache.removeByTag('rows')
+      process.exit()`
+    // the namespace has no route to a name server
+    const { stderr } = spawnSync('ip', ['netns', 'exec', a.namespace, process.execPath, '--eval', script])
+    expect(String(stderr)).to.match(/GROUPCACHE_DISCOVERY_FAILED.*GROUPCACHE_ISOLATED/s)
   })
 
   it('find each other on a machine without a network', async () => {

@@ -8,18 +8,24 @@ export class UnwiredSockets {
   readonly sent: Uint8Array[] = []
   /** While set, each `bind` fails as if another program had the port. */
   isPortTaken = false
+  /** While set, each `send` fails as behind a firewall. */
+  isBlocked = false
   readonly #sockets: Socket[] = []
 
   readonly #onSocket = (message: unknown): void => {
     const { socket } = message as { socket: Socket }
-    const bind = (...args: unknown[]): Socket => {
-      const then = args.at(-1)
-      if (this.isPortTaken) {
-        process.nextTick(() => socket.emit('error', Object.assign(new Error('port in use'), { code: 'EADDRINUSE' })))
-      } else if (typeof then === 'function') (then as () => void)()
-      return socket
-    }
-    this.#sockets.push(Object.assign(socket, { bind, send: (bytes: Uint8Array) => { this.sent.push(bytes) } }))
+    const failure = (code: string): Error => Object.assign(new Error(code), { code })
+    const ignore = (): void => {}
+    this.#sockets.push(Object.assign(socket, {
+      bind: () => this.isPortTaken ? socket.emit('error', failure('EADDRINUSE')) : socket.emit('listening'),
+      send: (bytes: Uint8Array, _port: number, _group: string, onSent: (err: Error | null) => void) => {
+        if (!this.isBlocked) this.sent.push(bytes)
+        onSent(this.isBlocked ? failure('EPERM') : null)
+      },
+      addMembership: ignore,
+      setMulticastInterface: ignore,
+      setMulticastTTL: ignore
+    }))
   }
 
   /** All that are made from now on, by whomever. */
@@ -28,7 +34,7 @@ export class UnwiredSockets {
   }
 
   hear (packet: Uint8Array): void {
-    for (const socket of this.#sockets) socket.emit('message', packet)
+    for (const socket of this.#sockets) socket.emit('message', packet, { address: '192.0.2.1' })
   }
 
   restore (): void {

@@ -3,6 +3,7 @@
 // it too, and have to reach their stores and peers.
 
 import { hash } from 'node:crypto'
+import { isUnderTestRunner } from '../../util/test-runner.ts'
 import { warnOnce } from '../../util/warnings.ts'
 import type { GroupcacheModuleOptions } from './types.ts'
 
@@ -23,10 +24,8 @@ export function inTestMode (given: GroupcacheModuleOptions): GroupcacheModuleOpt
 
 /** Recognizes Jest, Vitest, `node --test` and Mocha. */
 function hasTestRunner (): boolean {
-  const { env, execArgv } = process
-  if ((workerId() ?? env.VITEST ?? env.NODE_TEST_CONTEXT) !== undefined) return true
-  // when they run the tests in their own process, Node.js and Mocha set no variable
-  return execArgv.includes('--test') || 'describe' in globalThis || 'suite' in globalThis
+  // Mocha sets no variable when it runs the tests in its own process
+  return isUnderTestRunner() || workerId() !== undefined || 'describe' in globalThis || 'suite' in globalThis
 }
 
 function workerId (): string | undefined {

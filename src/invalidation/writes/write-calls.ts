@@ -51,6 +51,8 @@ export class WriteCalls {
   rejected = 0
   /** How many calls have resolved after `maxWriteWait`, before their writes were complete. */
   overdue = 0
+  /** How many writes were completed without any other member. Whoever reports them resets the count. */
+  unheard = 0
   readonly budget: CallBudget
   readonly #ports: Ports
   readonly #early: EarlyWrites
@@ -139,6 +141,7 @@ export class WriteCalls {
     }
     const done = this.#early.extend(group, work(caller))
     const ended = done.then(() => {
+      if (view.others().length === 0) this.unheard++
       if (wasInReach && this.#reachesOwner()) end()
       else fail(withoutOwner(group))
       this.#pending.delete(ended)

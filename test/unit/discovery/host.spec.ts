@@ -2,11 +2,12 @@ import { expect } from 'chai'
 import { InvalidParametersError } from '@libp2p/interface'
 import dnsPacket from 'dns-packet'
 import { host } from '../../../src/discovery/mdns.ts'
-import { serviceTag } from '../../../src/discovery/multicast-source.ts'
+import { serviceTag } from '../../../src/discovery/multicast-records.ts'
 import { FakeClock } from '../../support/fake-clock.ts'
 import { fakeContext } from '../../support/fake-context.ts'
 import { until } from '../../support/until.ts'
 import { UnwiredSockets } from '../../support/unwired-sockets.ts'
+import { warningsOf } from '../../support/warnings.ts'
 import type { FakeContext } from '../../support/fake-context.ts'
 import type { DiscoverySource } from '../../../src/index.ts'
 
@@ -27,15 +28,31 @@ describe('host()', () => {
 
   it('sends nothing while another program has the port, and binds it when it is free', async () => {
     const sockets = new UnwiredSockets()
-    const { source, fake, clock } = start()
+    const { source, clock } = start()
     sockets.isPortTaken = true
     try {
-      await source.start()
-      await until(() => fake.log.errors.length > 0, { what: 'the failure is logged' })
+      expect(await warningsOf('GROUPCACHE_DISCOVERY_FAILED', () => source.start()))
+        .to.have.length(1).and.have.nested.property('0').that.includes('on loopback: EADDRINUSE')
       expect(sockets.sent).to.deep.equal([])
       sockets.isPortTaken = false
       await clock.advance(1_000)
       await until(() => sockets.sent.length > 0, { what: 'it has asked' })
+    } finally {
+      await source.stop()
+      sockets.restore()
+    }
+  })
+
+  it('warns once if it cannot send', async () => {
+    const sockets = new UnwiredSockets()
+    const { source, clock } = start()
+    sockets.isBlocked = true
+    try {
+      const warnings = await warningsOf('GROUPCACHE_DISCOVERY_FAILED', async () => {
+        await source.start()
+        await clock.advance(1_000)
+      })
+      expect(warnings).to.have.length(1).and.have.nested.property('0').that.includes('EPERM')
     } finally {
       await source.stop()
       sockets.restore()

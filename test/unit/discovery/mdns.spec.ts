@@ -2,8 +2,10 @@ import { expect } from 'chai'
 import { InvalidParametersError } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
 import { decode, encode } from 'dns-packet'
+import { syncBuiltinESMExports } from 'node:module'
+import os from 'node:os'
 import { mdns } from '../../../src/discovery/mdns.ts'
-import { interfacesWithIPv6, serviceTag } from '../../../src/discovery/multicast-source.ts'
+import { serviceTag } from '../../../src/discovery/multicast-records.ts'
 import { settled } from '../../support/fake-clock.ts'
 import { fakeContext } from '../../support/fake-context.ts'
 import { endlessRecord } from '../../support/multicast-packets.ts'
@@ -12,6 +14,20 @@ import { UnwiredSockets } from '../../support/unwired-sockets.ts'
 import type { Packet } from 'dns-packet'
 
 describe('mdns()', () => {
+  // no packet leaves the process, so the interfaces of this machine do not matter
+  let restore: () => void
+  before(() => {
+    const eth0 = [{ address: '10.0.0.7', family: 'IPv4', internal: false }]
+    const { networkInterfaces } = os
+    const replace = (fn: unknown): void => {
+      Object.assign(os, { networkInterfaces: fn })
+      syncBuiltinESMExports()
+    }
+    replace(() => ({ eth0, eth1: [{ ...eth0[0], address: '198.41.0.4' }, { address: 'fe80::1', family: 'IPv6' }] }))
+    restore = () => { replace(networkInterfaces) }
+  })
+  after(() => { restore() })
+
   it('refuses wrong options', () => {
     for (const wrong of [0, -1, NaN, Infinity, '0s', null, 2 ** 31]) {
       expect(() => mdns({ interval: wrong as number }))
@@ -39,10 +55,9 @@ describe('mdns()', () => {
       const answers = sockets.sent
         .map((bytes): Packet => decode(Buffer.from(bytes)))
         .filter(({ type }) => type === 'response')
-      expect(answers, 'one by IPv4, and one on each interface with IPv6')
-        .to.have.length(1 + interfacesWithIPv6().length)
-      const texts = answers[0]?.answers?.flatMap(answer => answer.type === 'TXT' ? String(answer.data) : []) ?? []
-      expect(texts).to.deep.equal(['198.41.0.4', '10.0.0.7'].map(ip => `dnsaddr=${at(ip).toString()}`))
+      expect(answers, 'one on each link').to.have.length(3)
+      const texts = answers[0]?.answers?.flatMap(answer => answer.type === 'TXT' ? String(answer.data).split(',') : [])
+      expect(texts?.slice(0, 2)).to.deep.equal(['198.41.0.4', '10.0.0.7'].map(ip => `dnsaddr=${at(ip).toString()}`))
       expect(answers[0]?.answers?.[0]).to.include({ type: 'PTR', name: tag, data: `${own}.${tag}` })
     } finally {
       await source.stop()
@@ -67,8 +82,8 @@ describe('mdns()', () => {
         encode({
           type: 'response',
           answers: [
-            { type: 'PTR', name: tag, data: `x.${tag}` },
-            { type: 'TXT', name: `x.${tag}`, data: `dnsaddr=${address}` }
+            { type: 'PTR', name: tag, data: `${String(peers[0])}.${tag}` },
+            { type: 'TXT', name: `${String(peers[0])}.${tag}`, data: `dnsaddr=${address}` }
           ]
         })
       )

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { encode } from 'dns-packet'
 import { MAX_PACKET_PARTS } from '../../../src/util/constants.ts'
-import { readPacket } from '../../../src/transport/patches/multicast-packets.ts'
+import { readPacket } from '../../../src/discovery/multicast-packets.ts'
 import { endlessRecord, packetOf } from '../../support/multicast-packets.ts'
 import type { Answer } from 'dns-packet'
 

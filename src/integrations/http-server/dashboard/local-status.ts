@@ -3,7 +3,6 @@
 
 import { HotKeys } from '../../../usage/index.ts'
 import { systemClock } from '../../../util/clock.ts'
-import { HTTP_SERVER_GROUPS } from '../../../util/constants.ts'
 import { putLast } from '../../../util/limits.ts'
 import { sumBy } from './aggregate.ts'
 import type { GroupStats, Member } from '../../../base/types/group.ts'
@@ -44,7 +43,7 @@ export class LocalStatus {
   constructor (cache: InternalCache, served: readonly string[] | 'all') {
     this.#cache = cache
     this.#served = served
-    this.#totals = countsOf(this.#groups())
+    this.#totals = countsOf(this.#cache.stats().groups)
     const { signal } = this.#closing
     for (const kind of ['join', 'leave', 'fail'] as const) {
       cache.addEventListener(`member:${kind}`, ({ detail }) => { this.#onMember(kind, detail) }, { signal })
@@ -65,7 +64,7 @@ export class LocalStatus {
   status (): Status {
     const cache = this.#cache
     const { members, connections } = cache.stats()
-    const groups = this.#groups()
+    const groups = this.#cache.stats().groups
     try {
       const { rss, heapUsed } = process.memoryUsage()
       this.#memory = { rss, heapUsed }
@@ -148,7 +147,7 @@ export class LocalStatus {
 
   #tick (): void {
     const last = this.#totals
-    this.#totals = countsOf(this.#groups())
+    this.#totals = countsOf(this.#cache.stats().groups)
     const counts = { ...this.#totals }
     for (const name of Object.keys(counts) as Array<keyof MemberCounts>) counts[name] -= last[name]
     if (this.#history.push(counts) > HISTORY) this.#history.shift()
@@ -158,12 +157,6 @@ export class LocalStatus {
 
   #publish (): void {
     for (const send of this.#subscribers) send('snapshot', this.snapshot())
-  }
-
-  /** All groups of the member, except those through which HTTP servers talk to each other. */
-  #groups (): Status['groups'] {
-    const all = Object.entries(this.#cache.stats().groups)
-    return Object.fromEntries(all.filter(([name]) => !HTTP_SERVER_GROUPS.includes(name)))
   }
 }
 
