@@ -2,13 +2,14 @@
 // what an update would break. It works in a temporary copy. Further arguments go to scripts/test.mjs.
 
 import { execFileSync } from 'node:child_process'
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempDisposableSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
-const folder = mkdtempSync(join(tmpdir(), 'groupcache-newest-'))
+using copy = mkdtempDisposableSync(join(tmpdir(), 'groupcache-newest-'))
+const folder = copy.path
 const json = path => JSON.parse(readFileSync(path, 'utf8'))
 const run = (command, ...args) => {
   execFileSync(command, args, { cwd: folder, stdio: 'inherit', env: { ...process.env, GIT_DIR: join(ROOT, '.git') } })
@@ -40,6 +41,4 @@ try {
   // the failed command has printed its error
   if (err.status === undefined) throw err
   process.exitCode = 1
-} finally {
-  rmSync(folder, { recursive: true, force: true })
 }

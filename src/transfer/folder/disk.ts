@@ -13,19 +13,15 @@ export function diskStorage (folder: string): Storage {
   return {
     list: () => readdir(folder).catch(unlessMissing([])),
     async * read (path) {
-      const file = await open(join(folder, path))
+      await using file = await open(join(folder, path))
       const buffer = Buffer.allocUnsafeSlow(READ_BYTES)
-      try {
-        if ((await file.stat()).mtimeMs === 1_000 * REVOKED_AT) {
-          throw new Error('a process that could not write to the folder may have removed them')
-        }
-        for (;;) {
-          const { bytesRead } = await file.read(buffer)
-          if (bytesRead === 0) return
-          yield buffer.subarray(0, bytesRead)
-        }
-      } finally {
-        await file.close()
+      if ((await file.stat()).mtimeMs === 1_000 * REVOKED_AT) {
+        throw new Error('a process that could not write to the folder may have removed them')
+      }
+      for (;;) {
+        const { bytesRead } = await file.read(buffer)
+        if (bytesRead === 0) return
+        yield buffer.subarray(0, bytesRead)
       }
     },
     async append (path, bytes) {
@@ -77,8 +73,8 @@ const NO_SYNC = ['EISDIR', 'EPERM', 'EINVAL', 'ENOTSUP', 'ENOSYS']
 /** Resolves when the disk has the names of the files in a folder. */
 async function syncNames (folder: string): Promise<void> {
   try {
-    const handle = await open(folder)
-    await handle.sync().finally(() => handle.close())
+    await using handle = await open(folder)
+    await handle.sync()
   } catch (err) {
     if (!NO_SYNC.includes((err as NodeJS.ErrnoException).code ?? '')) throw err
   }

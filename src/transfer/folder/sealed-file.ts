@@ -165,33 +165,29 @@ export async function * readSealed (
   path: string,
   keys: readonly FolderKey[]
 ): AsyncGenerator<unknown[]> {
-  const bytes = new Incoming(storage.read(path))
-  try {
-    const seal = openerOf(await bytes.line(), keys)
-    const records = new Records()
-    /**
-     * Parts to be released by hand. Left to V8, the parts of a gigabyte would cause some thirty more full collections,
-     * while gets wait.
-     */
-    const parts: Uint8Array[] = []
-    for (let isLast = false; !isLast;) {
-      const head = Buffer.from(await bytes.take(4)).readUInt32BE()
-      isLast = head >= LAST
-      const length = isLast ? head - LAST : head
-      if (length < TAG_BYTES || length > PART_BYTES + TAG_BYTES) {
-        throw new UnusableFileError(`it was changed or damaged since it was written: it has a part of ${length} bytes`)
-      }
-      const part = seal.open(await bytes.take(length), isLast)
-      const found = records.add(part)
-      // a record that began in earlier parts has been copied by now
-      if (found.length > 0) for (const spent of parts.splice(0)) release(spent)
-      parts.push(part)
-      for (let i = 0; i < found.length; i += RECORDS_AT_ONCE) {
-        yield found.slice(i, i + RECORDS_AT_ONCE).map(record => unpackExactly(packr(), record))
-      }
+  await using bytes = new Incoming(storage.read(path))
+  const seal = openerOf(await bytes.line(), keys)
+  const records = new Records()
+  /**
+   * Parts to be released by hand. Left to V8, the parts of a gigabyte would cause some thirty more full collections,
+   * while gets wait.
+   */
+  const parts: Uint8Array[] = []
+  for (let isLast = false; !isLast;) {
+    const head = Buffer.from(await bytes.take(4)).readUInt32BE()
+    isLast = head >= LAST
+    const length = isLast ? head - LAST : head
+    if (length < TAG_BYTES || length > PART_BYTES + TAG_BYTES) {
+      throw new UnusableFileError(`it was changed or damaged since it was written: it has a part of ${length} bytes`)
     }
-  } finally {
-    await bytes.close()
+    const part = seal.open(await bytes.take(length), isLast)
+    const found = records.add(part)
+    // a record that began in earlier parts has been copied by now
+    if (found.length > 0) for (const spent of parts.splice(0)) release(spent)
+    parts.push(part)
+    for (let i = 0; i < found.length; i += RECORDS_AT_ONCE) {
+      yield found.slice(i, i + RECORDS_AT_ONCE).map(record => unpackExactly(packr(), record))
+    }
   }
 }
 
@@ -279,7 +275,7 @@ class Incoming {
     return this.#taken.subarray(0, count)
   }
 
-  async close (): Promise<void> {
+  async [Symbol.asyncDispose] (): Promise<void> {
     await this.#source.return?.()
   }
 
