@@ -21,8 +21,8 @@ const json = execFileSync('npm', ['pack', '--json', '--pack-destination', folder
   encoding: 'utf8',
   stdio: ['ignore', 'pipe', 'ignore']
 })
-// the build's output precedes the JSON
-const [packed] = JSON.parse(json.slice(json.search(/^\[$/m)))
+// The build's output precedes the JSON, which is an array in npm 11 and an object in npm 12.
+const [packed] = Object.values(JSON.parse(json.slice(json.search(/^[[{]$/m))))
 const tarball = join(folder, packed.filename)
 const unwanted = packed.files.map(({ path }) => path).filter(path => !WANTED.test(path))
 if (unwanted.length > 0) fail(`unexpected files in the package: ${unwanted.join(', ')}`)

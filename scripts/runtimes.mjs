@@ -25,7 +25,7 @@ const bunArch = arch === 'arm64' ? 'aarch64' : arch
 const RUNTIMES = {
   node: { command: () => [process.execPath] },
   deno: {
-    install: (version = '2') => `deno@${version}`,
+    install: (version = 'latest') => `deno@${version}`,
     // without --allow-sys
     command: folder => [
       process.execPath, join(folder, 'node_modules/deno/bin.cjs'), 'run', '--no-prompt',
@@ -33,7 +33,7 @@ const RUNTIMES = {
     ]
   },
   bun: {
-    install: (version = '1') => `@oven/bun-${platform}-${bunArch}@${version}`,
+    install: (version = 'latest') => `@oven/bun-${platform}-${bunArch}@${version}`,
     command: folder => [join(folder, `node_modules/@oven/bun-${platform}-${bunArch}/bin/bun`)]
   }
 }

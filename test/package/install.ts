@@ -21,8 +21,6 @@ const { version, exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'),
   exports: object
 }
 export const TARBALL = `./groupcache-${version}.tgz`
-// where `npx -p … -c …` runs the tests, an inner npx would take those options for its own
-export const env = { ...process.env, npm_config_call: undefined, npm_config_package: undefined }
 
 /** The folder of the running test. */
 export let folder: string
@@ -44,7 +42,7 @@ export const pack = (): Promise<unknown> => start('npm', ['pack', '--pack-destin
 
 /** Runs a package manager, which must not warn. */
 export async function quietly (command: string, ...args: string[]): Promise<void> {
-  const { stdout, stderr } = await start(command, args, { cwd: folder, env })
+  const { stdout, stderr } = await start(command, args, { cwd: folder })
   expect(stdout + stderr).to.not.match(/warn/i)
 }
 

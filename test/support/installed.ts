@@ -58,9 +58,7 @@ export class Folder {
     const folder = new Folder(await mkdtemp(join(tmpdir(), 'groupcache-')))
     await folder.write({ 'package.json': '{ "name": "installed", "private": true, "type": "module" }' })
     await writeFile(join(folder.path, 'groupcache.tgz'), await (tarball ??= pack(folder.path)))
-    // where `npx -p … -c …` runs the tests, this npx would take those options for its own
-    const env = { ...process.env, npm_config_call: undefined, npm_config_package: undefined }
-    await execute('npx', [...INSTALL, './groupcache.tgz', ...packages], { cwd: folder.path, env, timeout: PATIENCE })
+    await execute('npx', [...INSTALL, './groupcache.tgz', ...packages], { cwd: folder.path, timeout: PATIENCE })
     return folder
   }
 
@@ -74,6 +72,10 @@ export class Folder {
 
   async remove (): Promise<void> {
     await rm(this.path, { recursive: true, maxRetries: 5 })
+  }
+
+  [Symbol.asyncDispose] (): Promise<void> {
+    return this.remove()
   }
 }
 

@@ -1,4 +1,4 @@
-// Queues and batchers that run one caller's work in the async context of another, as p-queue and DataLoader do.
+// Queues and batchers that run one caller's work in the async context of another, as fastq and DataLoader do.
 // test/package/frameworks/contexts.spec.ts uses the real packages.
 
 import { sleep } from './virtual-time.ts'

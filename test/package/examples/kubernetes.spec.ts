@@ -20,7 +20,7 @@ function all<T = object> (tree: unknown, field: string): T[] {
 
 describe('the manifests of the Kubernetes example', function () {
   this.timeout(300_000)
-  const { require, path } = usePackages('kubernetes-models@4')
+  const { require, path } = usePackages('kubernetes-models@5')
   const app = readdirSync(`${ROOT}examples/kubernetes/manifests`).flatMap(file => parse(`manifests/${file}`))
   const [secret, stores, services, policy] = ['secret', 'stores', 'manifests/services', 'manifests/network']
     .map(name => parse(`${name}.yaml`)) as [Manifest[], Manifest[], Manifest[], Manifest[]]

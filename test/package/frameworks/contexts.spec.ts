@@ -23,9 +23,10 @@ describe('the async context in real libraries', function () {
     })
   })
   const { path } = usePackages(
-    'typeorm@0.3', 'typeorm-transactional@0.5', 'reflect-metadata', 'sequelize@6', 'cls-hooked@4', 'pg@8', 'p-queue@9',
-    'dataloader@2', '@prisma/orm-postgres@8', 'knex@3', 'async-mutex@0.5', 'generic-pool@3', 'fastq@1', 'bottleneck@2',
-    'p-limit-4@npm:p-limit@4', 'p-limit-5@npm:p-limit@5', 'p-limit-6@npm:p-limit@6', 'p-limit-7@npm:p-limit@7'
+    'typeorm@1', 'typeorm-transactional@0.6', 'reflect-metadata', 'sequelize@6', 'cls-hooked@4', 'pg@8', 'p-queue@10',
+    'dataloader@2', '@prisma/orm-postgres@8', 'knex@3', 'async-mutex@0.6', 'generic-pool@3', 'fastq@1', 'bottleneck@2',
+    'p-limit-4@npm:p-limit@4', 'p-limit-5@npm:p-limit@5', 'p-limit-6@npm:p-limit@6', 'p-limit-7@npm:p-limit@7',
+    'p-queue-9@npm:p-queue@9'
   )
   before(() => cp(new URL('contexts', import.meta.url), path(), { recursive: true }))
   after(() => postgres?.stop())
@@ -49,7 +50,7 @@ describe('the async context in real libraries', function () {
     expect(await run('ended-transaction')).to.deep.equal({ transactions: ['none'], warnings: [] })
   })
 
-  for (const waitsFor of ['pool.connect(callback)', 'p-queue']) {
+  for (const waitsFor of ['pool.connect(callback)', 'fastq']) {
     it(`leaves no stale or rolled-back row if ${waitsFor} runs bound jobs, or only those of writes`, async () => {
       const rows = { afterRollback: [OLD], afterCommit: [NEW] }
       expect(await run('queued-writes', waitsFor)).to.deep.equal({ ...rows, warnings: LOST })
@@ -57,11 +58,11 @@ describe('the async context in real libraries', function () {
     })
   }
 
-  it('leaves no stale page whose read in p-queue outlives its context, and warns', async () => {
-    expect(await run('shared-reads', 'p-queue')).to.deep.include({ afterCommit: [NEW], warnings: [FOREIGN] })
+  it('leaves no stale page whose read in fastq outlives its context, and warns', async () => {
+    expect(await run('shared-reads', 'fastq')).to.deep.include({ afterCommit: [NEW], warnings: [FOREIGN] })
   })
 
-  for (const remedy of ['p-queue, bound', 'a DataLoader of its own']) {
+  for (const remedy of ['fastq, bound', 'a DataLoader of its own']) {
     it(`leaves no stale page, and removes no other, with ${remedy}`, async () => {
       expect(await run('shared-reads', remedy)).to.eql({ afterCommit: [NEW], areOthersKept: [true], warnings: [] })
     })
@@ -69,9 +70,10 @@ describe('the async context in real libraries', function () {
 
   it('is kept and lost by the libraries that the manual names, and its remedies work for all', async () => {
     const keep = [
-      'pg with await', 'knex', 'Prisma', 'async-mutex', 'generic-pool', 'p-limit 5', 'p-limit 6', 'p-limit 7'
+      'pg with await', 'knex', 'Prisma', 'async-mutex', 'generic-pool', 'p-limit 5', 'p-limit 6', 'p-limit 7',
+      'p-queue 10'
     ]
-    const lose = ['p-limit 4', 'DataLoader', 'p-queue', 'fastq', 'Bottleneck', "pg's callbacks"]
+    const lose = ['p-limit 4', 'DataLoader', 'p-queue 9', 'fastq', 'Bottleneck', "pg's callbacks"]
     expect(await run('libraries')).to.deep.equal({ keep, lose, warnings: [] })
     for (const remedy of ['bound', 'own tags']) {
       expect(await run('libraries', remedy)).to.deep.equal({ keep: [...keep, ...lose], lose: [], warnings: [] })

@@ -53,16 +53,12 @@ describe('a CommonJS project', function () {
 
   for (const version of [29, 30]) {
     it(`can use and mock the package in Jest ${version} without configuring anything`, async () => {
-      const folder = await Folder.with(`jest@${version}`, `@types/jest@${version}`, 'ts-jest@29', 'typescript@5')
-      try {
-        await folder.write(FILES)
-        const { stderr } = await execute(process.execPath, ['node_modules/jest/bin/jest.js', '-i'], {
-          cwd: folder.path
-        })
-        expect(stderr).to.include('3 passed, 3 total').and.not.match(/did not exit|torn down|DEPENDENCY_CHANGED/)
-      } finally {
-        await folder.remove()
-      }
+      await using folder = await Folder.with(`jest@${version}`, `@types/jest@${version}`, 'ts-jest', 'typescript@6')
+      await folder.write(FILES)
+      const { stderr } = await execute(process.execPath, ['node_modules/jest/bin/jest.js', '-i'], {
+        cwd: folder.path
+      })
+      expect(stderr).to.include('3 passed, 3 total').and.not.match(/did not exit|torn down|DEPENDENCY_CHANGED/)
     })
   }
 })

@@ -2,6 +2,7 @@
 // another member than the one before.
 
 import { expect } from 'chai'
+import { existsSync, readFileSync } from 'node:fs'
 import { Folder, execute, hasRegistry } from '../../support/installed.ts'
 import { leaveOut } from '../../support/leave-out.ts'
 
@@ -43,20 +44,19 @@ describe('the test suite of Keyv', function () {
   let folder: Folder | undefined
   before(async function () {
     if (!await hasRegistry()) leaveOut(this, 'there is no npm registry here')
-    folder = await Folder.with('@keyv/test-suite@2', 'vitest@4', 'keyv@5', 'keyv6@npm:keyv@6')
+    folder = await Folder.with('@keyv/test-suite@2', 'vitest@5', 'keyv@5', 'keyv6@npm:keyv@6')
   })
   after(() => folder?.remove())
 
   it('passes for Keyv 5 and Keyv 6, its iterator tests too', async () => {
     await folder?.write({ 'keyv.test.js': SUITE })
-    // what fails is in the report
-    const { stdout } = await execute('npx', ['vitest', 'run', '--reporter=json'], {
-      cwd: folder?.path ?? '',
-      maxBuffer: 64 * 1024 * 1024
-    }).catch((err: unknown) => err as { stdout: string })
-    const results = (JSON.parse(stdout.slice(stdout.indexOf('{'))) as Report).testResults.flatMap(
-      ({ assertionResults }) => assertionResults
-    )
+    const cwd = folder?.path as string
+    await execute('npx', ['vitest', 'run', '--reporter=json', '--outputFile=report.json'], { cwd }).catch(err => {
+      // failed tests are in the report
+      if (!existsSync(`${cwd}/report.json`)) throw err
+    })
+    const { testResults } = JSON.parse(readFileSync(`${cwd}/report.json`, 'utf8')) as Report
+    const results = testResults.flatMap(({ assertionResults }) => assertionResults)
     expect(
       results
         .filter(({ status }) => status !== 'passed')

@@ -13,14 +13,12 @@ import { until } from '../../support/until.ts'
 
 const SECRET = 'known only at run time'
 const PAGES = Array.from({ length: 20 }, (_, i) => `/blog/${i}`)
-/** With `CI` or `TEST`, Nitro 3 does not run its `close` hooks. An inner npx would take npm's options for its own. */
+/** With `CI` or `TEST`, Nitro 3 does not run its `close` hooks. */
 const ENV = {
   ...process.env,
   CI: undefined,
   TEST: undefined,
   NODE_ENV: undefined,
-  npm_config_call: undefined,
-  npm_config_package: undefined,
   NUXT_TELEMETRY_DISABLED: '1',
   HOST: '127.0.0.1',
   GROUPCACHE_CLUSTER: `nitro ${process.pid}`,
@@ -129,14 +127,13 @@ for (const [name, { packages, program, files }] of Object.entries(FRAMEWORKS)) {
     let folder: Folder | undefined
     const path = (): string => folder?.path as string
     const servers: Server[] = []
-    /** Nuxt and Nitro 3 need a later Node.js than the package does. */
-    let node: string
 
-    const build = (): Promise<unknown> => execute(node, [`node_modules/${program}`, 'build'], { cwd: path(), env: ENV })
+    const build = (): Promise<unknown> =>
+      execute(process.execPath, [`node_modules/${program}`, 'build'], { cwd: path(), env: ENV })
 
     async function start (env = {}): Promise<Server> {
       const port = await freePort()
-      const child = spawn(node, ['.output/server/index.mjs'], {
+      const child = spawn(process.execPath, ['.output/server/index.mjs'], {
         cwd: path(), env: { ...ENV, ...env, PORT: `${port}` }, stdio: ['ignore', 'ignore', 'inherit']
       })
       const server = { url: `http://127.0.0.1:${port}`, child }
@@ -150,7 +147,6 @@ for (const [name, { packages, program, files }] of Object.entries(FRAMEWORKS)) {
     before(async function () {
       if (!await hasRegistry()) leaveOut(this, 'there is no npm registry here')
       folder = await Folder.with(...packages)
-      node = (await execute('npx', ['--yes', 'node@24', '-p', 'process.execPath'], { env: ENV })).stdout.trim()
       await folder.write(files)
       await build()
     })
@@ -166,7 +162,7 @@ for (const [name, { packages, program, files }] of Object.entries(FRAMEWORKS)) {
 
     it('have a version of unstorage in which the driver works alone, and lets its process end', async () => {
       await folder?.write({ 'storage.js': printed('storage.js') + USE_STORAGE })
-      const { stdout } = await execute(node, ['storage.js'], { cwd: path(), env: ENV, timeout: 60_000 })
+      const { stdout } = await execute(process.execPath, ['storage.js'], { cwd: path(), env: ENV, timeout: 60_000 })
       expect(stdout).to.equal("[ 'prices:apple' ] { euros: 2 }\n")
     })
 

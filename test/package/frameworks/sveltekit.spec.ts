@@ -14,14 +14,17 @@ const RECIPE = Object.fromEntries(codeBlocks(readDocument('docs/with-your-framew
   .map(({ code }) => [/^\/\/ (\S+)/.exec(code)?.[1] ?? '', code.replace("'shop'", `'shop ${process.pid}'`)]))
 
 const SITE = {
-  'svelte.config.js': "import adapter from '@sveltejs/adapter-node'\nexport default { kit: { adapter: adapter() } }",
-  'vite.config.js': "import { sveltekit } from '@sveltejs/kit/vite'\nexport default { plugins: [sveltekit()] }",
+  'package.json': JSON.stringify({ type: 'module', imports: { '#lib/*': './src/lib/*' } }),
+  'vite.config.js': `
+    import adapter from '@sveltejs/adapter-node'
+    import { sveltekit } from '@sveltejs/kit/vite'
+    export default { plugins: [sveltekit({ adapter: adapter() })] }`,
   'src/app.html': '<html><head>%sveltekit.head%</head><body>%sveltekit.body%</body></html>',
   // a price shows which process has read it
   'src/lib/server/db.js': "export const readPrice = async id => id === 'none' ? null : process.pid",
   // it responds at once, and uses the cache when the hand-over has long been over
   'src/routes/slow/+server.js': `
-    import { cache } from '$lib/server/cache.js'
+    import { cache } from '#lib/server/cache.js'
     import { once } from 'node:events'
     export const GET = () => new Response(ReadableStream.from((async function * () {
       const stopping = once(process, 'SIGTERM')
@@ -39,7 +42,7 @@ describe('the recipe for SvelteKit', function () {
   before(async function () {
     if (!await hasRegistry()) leaveOut(this, 'there is no npm registry here')
     folder = await Folder.with(
-      '@sveltejs/kit@2', '@sveltejs/adapter-node@5', '@sveltejs/vite-plugin-svelte@6', 'svelte@5', 'vite@7'
+      '@sveltejs/kit@3', '@sveltejs/adapter-node@6', '@sveltejs/vite-plugin-svelte@7', 'svelte@5', 'vite@8'
     )
     await folder.write({ ...SITE, ...RECIPE })
     await execute(process.execPath, ['node_modules/vite/bin/vite.js', 'build'], { cwd: folder.path, timeout: 240_000 })

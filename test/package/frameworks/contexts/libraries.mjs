@@ -16,6 +16,7 @@ import pLimit5 from 'p-limit-5'
 import pLimit6 from 'p-limit-6'
 import pLimit7 from 'p-limit-7'
 import PQueue from 'p-queue'
+import PQueue9 from 'p-queue-9'
 import pg from 'pg'
 import { IDS, cache, priceOf, report, url, variant } from './shop.mjs'
 
@@ -46,9 +47,10 @@ const LIBRARIES = {
   'p-limit 5': () => pLimit5(1),
   'p-limit 6': () => pLimit6(1),
   'p-limit 7': () => pLimit7(1),
+  'p-queue 10': (queue = new PQueue({ concurrency: 1 })) => task => queue.add(task),
   'p-limit 4': () => pLimit4(1),
   DataLoader: (loader = new DataLoader(tasks => Promise.all(tasks.map(task => task())))) => task => loader.load(task),
-  'p-queue': (queue = new PQueue({ concurrency: 1 })) => task => queue.add(task),
+  'p-queue 9': (queue = new PQueue9({ concurrency: 1 })) => task => queue.add(task),
   fastq: (queue = fastq.promise(task => task(), 1)) => task => queue.push(task),
   Bottleneck: (limiter = new Bottleneck({ maxConcurrent: 1 })) => task => limiter.schedule(task),
   "pg's callbacks": (pool = smallPool()) => task => new Promise((resolve, reject) => {

@@ -1,17 +1,17 @@
 // Each transaction waits for a busy pool or a queue, which then runs it in the async context of another request.
 
 import { AsyncResource } from 'node:async_hooks'
-import PQueue from 'p-queue'
+import fastq from 'fastq'
 import pg from 'pg'
 import { IDS, NEW, cache, declined, members, pool, priceOf, report, unlessDeclined, url, variant } from './shop.mjs'
 
 const isBound = variant.endsWith('bound')
 const bind = isBound ? task => AsyncResource.bind(task) : task => task
-const queue = new PQueue({ concurrency: 2 })
+const queue = fastq.promise(task => task(), 2)
 const small = new pg.Pool({ connectionString: url, max: 2 })
 
-const withClient = variant.startsWith('p-queue')
-  ? work => queue.add(bind(async () => {
+const withClient = variant.startsWith('fastq')
+  ? work => queue.push(bind(async () => {
     const client = await pool.connect()
     return work(client).finally(() => client.release())
   }))

@@ -3,16 +3,16 @@
 
 import DataLoader from 'dataloader'
 import { AsyncResource } from 'node:async_hooks'
-import PQueue from 'p-queue'
+import fastq from 'fastq'
 import { IDS, NEW, cache, members, pool, priceOf, report, variant } from './shop.mjs'
 
 const pages = members.map(member => {
   const price = member.memoize('price', id => priceOf(id), { tags: (_cents, id) => [`product:${id}`] })
   const newLoader = () => new DataLoader(ids => Promise.all(ids.map(id => price(id))), { cache: false })
-  const queue = new PQueue({ concurrency: 4 })
+  const queue = fastq.promise(task => task(), 4)
   return member.memoize('page', {
-    'p-queue': id => queue.add(() => price(id)),
-    'p-queue, bound': id => queue.add(AsyncResource.bind(() => price(id))),
+    fastq: id => queue.push(() => price(id)),
+    'fastq, bound': id => queue.push(AsyncResource.bind(() => price(id))),
     'a DataLoader of its own': id => newLoader().load(id)
   }[variant])
 })
@@ -20,7 +20,7 @@ const pages = members.map(member => {
 const seen = { afterCommit: [], areOthersKept: [] }
 for (const id of IDS) {
   // a hit may end before the load whose context it has, and then only a bound read is safe
-  await (variant === 'p-queue' ? cache : pages[0]).clear()
+  await (variant === 'fastq' ? cache : pages[0]).clear()
   await Promise.all(IDS.map(each => pages[0](each)))
   await cache.write(() => pool.query('update products set cents = $2 where id = $1', [id, NEW]), {
     tags: [`product:${id}`]
