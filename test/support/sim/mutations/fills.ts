@@ -4,7 +4,9 @@ import { CacheGroup } from '../../../../src/group/cache-group.ts'
 import { GroupReader } from '../../../../src/group/gets/group-reader.ts'
 import { GroupState } from '../../../../src/group/group-state.ts'
 import { EvictedCopies } from '../../../../src/invalidation/fills/evicted-copies.ts'
-import { IS_MEMBER, NEW_OWNERS, REPLICATE } from '../../../../src/rpc/messages/invalidation.ts'
+import { RemovalLog } from '../../../../src/invalidation/removal-log.ts'
+import { SetHolder } from '../../../../src/invalidation/writes/set-holder.ts'
+import { IS_MEMBER, NEW_OWNERS } from '../../../../src/rpc/messages/invalidation.ts'
 import { Peer } from '../../../../src/rpc/peer.ts'
 import { FillPeriod } from '../../../../src/transfer/fill-period.ts'
 import { all, nothing, patch } from '../../patch.ts'
@@ -29,9 +31,14 @@ export const FILL_MUTATIONS: Array<[name: string, failure: string, apply: () => 
       this.invalidate({ kind: 'all', group: this.name })
     })
   )],
-  ['a replica is checked only if its caller may have left', 'removed replica', () =>
-    patch(Peer, 'speaks', speaks => function (this: Peer, kind) {
-      return kind !== REPLICATE && speaks.call(this, kind)
+  ['a holder does not check a replica against its removals', 'removed replica', () =>
+    patch(SetHolder, 'onReplicate', onReplicate => function (this: SetHolder, from, replica) {
+      const undo = patch(RemovalLog, 'isCurrent', () => () => true)
+      try {
+        return onReplicate.call(this, from, replica)
+      } finally {
+        undo()
+      }
     })],
   ['members keep the copies from previous owners', 'unsafe fill', () =>
     patch(FillPeriod, 'dropLeftovers', () => nothing)],
