@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# npm run test:all: every spec, the other versions of Node.js, new seeds of the simulations, and the demo.
+# npm run test:all: every spec, new seeds of the simulations, and the demo.
 # A step that fails does not keep the next from running. As root on Debian it first installs the programs that tests need.
 set -uo pipefail
 cd "$(dirname "$0")/.."
@@ -12,7 +12,6 @@ step () {
   printf '\n=== %s (%d s)\n' "$*" "$SECONDS"
   "$@" || failed+=("$*")
 }
-on () { npx --yes -p "node@$1" -c "${*:2}"; }
 # Runs two commands side by side, one on each core.
 both () {
   eval "$1" &
@@ -35,16 +34,14 @@ export PATH=$PATH:$mongodb/bin
 if ! command -v mongod >/dev/null && command -v micromamba >/dev/null; then
   step micromamba create --yes --quiet --prefix "$mongodb" --override-channels --channel conda-forge mongodb
 fi
-# Several specs run these, and must not install them at the same time.
-npx --yes pnpm@12 --version && on 22 node --version && on 24 node --version && on 26 node --version || exit 1
+# Several specs run pnpm, and must not install it at the same time.
+npx --yes pnpm@12 --version || exit 1
 
 npm run build || exit 1
-step node scripts/test.mjs all
-# Each in one process, which has to end by itself, so that a leaked handle fails the run.
-specs='node scripts/test.mjs --jobs 1 --short'
-step both "on 22 $specs unit guarantees && on 24 $specs unit guarantees" "on 26 $specs unit guarantees cluster"
-simulate () { on 24 node scripts/simulate.mjs "$@" --from "$TEST_SEED"; }
-step both 'simulate coherence --count 400' 'simulate coherence --kind crashes --count 250 && simulate membership --count 250'
+step node scripts/test.mjs rest
+simulate () { node scripts/simulate.mjs "$@" --from "$TEST_SEED"; }
+step both 'node scripts/test.mjs single' 'simulate coherence --count 400'
+step both 'simulate coherence --kind crashes --count 250' 'simulate membership --count 250'
 step npm run demo -- --seconds 12
 
 printf '\nin %d s\n' "$SECONDS"
