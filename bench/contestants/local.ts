@@ -43,7 +43,7 @@ export async function openAwaitedLru (work: Work): Promise<Contestant> {
   const lru = filled(work)
   return {
     rate: inChunks(async (first, count) => {
-      // eslint-disable-next-line @typescript-eslint/await-thenable -- as callers of a shared cache must
+      // oxlint-disable-next-line typescript/await-thenable -- as callers of a shared cache must
       for (let i = first; i < first + count; i++) checkSize(await lru.get(keys[i % keys.length] as string), size)
     }),
     close: async () => {}

@@ -135,7 +135,7 @@ export class GroupHandle<V> implements Group<V> {
       if (this.#group.settings.verify > 0) this.#verifyLoaded(key)
       return this.#group.isMemoized ? this.#getByKey(key, wait, report) : this.#group.reader.get(key, wait, report)
     } catch (err) {
-      // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
+      // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- as an async function does
       return Promise.reject(err)
     }
   }
@@ -182,7 +182,7 @@ export class GroupHandle<V> implements Group<V> {
           return all.map(key => byKey.get(key) as T)
         })
       } catch (err) {
-        // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
+        // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- as an async function does
         return Promise.reject(err)
       }
     }, { group: this.name, keys })
@@ -208,7 +208,7 @@ export class GroupHandle<V> implements Group<V> {
     try {
       return Promise.resolve(this.#getOrSet(key, load, options))
     } catch (err) {
-      // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
+      // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- as an async function does
       return Promise.reject(err)
     }
   }

@@ -74,7 +74,7 @@ export function memoize<V> (
       if (group.isInWrite) return (group.isAfterWrite ? callAfterWrite : callInWrite)(group, makers, call, signal)
       return GroupHandle.getOrMake(group, call.key, signal, () => makers.shared(call))
     } catch (err) {
-      // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
+      // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- as an async function does
       return Promise.reject(err)
     }
   }

@@ -49,7 +49,7 @@ export interface Wait {
 /** Wraps work that ends with a callback in a promise. */
 export function resultOf (work: (done: OnResult) => void): Promise<FlightResult> {
   return new Promise((resolve, reject) => {
-    // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- passed on as it was thrown
+    // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- passed on as it was thrown
     work((result, err) => { if (result === undefined) reject(err); else resolve(result) })
   })
 }

@@ -108,7 +108,7 @@ export function groupSettings<V> (options: GroupOptions<V>): GroupSettings<V> {
   const hasLoader = known.load !== undefined || known.loadMany !== undefined
   return {
     load: known.load === undefined ? undefined : methodOption(known, 'load'),
-    // eslint-disable-next-line @typescript-eslint/unbound-method -- see above
+    // oxlint-disable-next-line typescript/unbound-method -- see above
     source: known.load ?? known.loadMany,
     loadMany: known.loadMany === undefined ? undefined : methodOption(known, 'loadMany'),
     loadAt: oneOf('loadAt', known.loadAt, ['owner', 'caller'], 'owner'),

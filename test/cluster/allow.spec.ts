@@ -20,7 +20,7 @@ describe('an allow list', () => {
   afterEach(stopNodes)
 
   function start (number: number, options: GroupcacheOptions): Promise<StandaloneGroupcache> {
-    return startNode({ name: `n${number}`, privateKey: keys[number] as PrivateKey, ...options })
+    return startNode({ name: `n${number}`, privateKey: keys[number], ...options })
   }
 
   function names (node: StandaloneGroupcache): string[] {

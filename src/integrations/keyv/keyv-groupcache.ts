@@ -160,7 +160,7 @@ export class KeyvGroupcache extends EventEmitter {
     try {
       const id = this.#id(key)
       // reading the stack costs more than a hit
-      // eslint-disable-next-line @typescript-eslint/unbound-method -- it is looked for, not called
+      // oxlint-disable-next-line typescript/unbound-method -- it is looked for, not called
       const isWrap = !this.#isForKeyv6 && this.#group.peek(id) === undefined && isForWrap(this.get)
       const { steps } = this.#group
       const ofOwnWrap = takeCounted(this, key)
@@ -247,7 +247,7 @@ export class KeyvGroupcache extends EventEmitter {
     const id = this.#id(key)
     // a `set` of another caller does not use the claim of `wrap()`. So its value is kept even after a removal, and the
     // older value of `wrap()` is dropped
-    // eslint-disable-next-line @typescript-eslint/unbound-method -- it is looked for, not called
+    // oxlint-disable-next-line typescript/unbound-method -- it is looked for, not called
     const isOther = this.#claims.get(id)?.timer !== undefined && !mayBeFromWrap(this.set)
     const held = isOther ? undefined : this.#take(id)
     const options = this.#optionsOf(key, expiry)

@@ -37,7 +37,7 @@ describe('pull()', () => {
   const bad: Array<[string, PullFunction]> = [
     ['throws', () => { throw new Error('no registry') }],
     ['rejects', () => Promise.reject(new Error('no registry'))],
-    // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors
+    // oxlint-disable-next-line typescript/prefer-promise-reject-errors
     ['rejects with undefined', () => Promise.reject()],
     ['returns undefined', () => undefined as unknown as string[]],
     ['returns null', () => null as unknown as string[]],

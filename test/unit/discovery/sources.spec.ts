@@ -72,7 +72,7 @@ describe('the discovery sources of a node', () => {
   const quiet = { start () {}, stop () {} }
   const failing: Array<[string, unknown]> = [
     ['throws when it is made', () => { throw new Error('no') }],
-    // eslint-disable-next-line @typescript-eslint/only-throw-error
+    // oxlint-disable-next-line typescript/only-throw-error
     ['throws undefined when it is made', () => { throw undefined }],
     ['is nothing', () => undefined],
     ['is null', () => null],

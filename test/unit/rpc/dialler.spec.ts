@@ -288,7 +288,7 @@ describe('a stream', () => {
     let tries = 0
     const refusing = connectionWith(() => {
       tries++
-      // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as libp2p does
+      // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- as libp2p does
       return Promise.reject(new StreamCloseEvent(false))
     })
     expect(await rejection(connected(refusing).openStream(FAR, '/test'))).to.be.instanceOf(ConnectionLostError)

@@ -115,7 +115,7 @@ describe('a responder', () => {
             get: () => {
               const odd = make()
               if (how === 'throws') throw odd
-              // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- that is what is tested
+              // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- that is what is tested
               return Promise.reject(odd)
             }
           })

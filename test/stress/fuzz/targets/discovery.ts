@@ -117,7 +117,7 @@ export const lists: Target<Lists> = {
       const end = ends[turn++ % ends.length]
       if (end === 'own') throw new InvalidParametersError('its own')
       if (end === 'dead') throw new Error('nobody there')
-      // eslint-disable-next-line @typescript-eslint/only-throw-error
+      // oxlint-disable-next-line typescript/only-throw-error
       if (end === 'odd') throw undefined
       return { toString: () => 'peer' } as never
     }
