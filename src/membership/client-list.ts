@@ -68,7 +68,7 @@ export class ClientList {
     if (record.id === from) states.offerSponsor(record)
     const isBelieved = record.id === from
       ? table.isMember(from) || !this.#hasOwner
-      : table.isMember(from) && !this.#hasReporter
+      : table.isMember(from) && !this.hasReporter
     if (!isBelieved) return
     const adopted = this.#adopt(record)
     const known = this.#list.get(record.id)
@@ -105,7 +105,8 @@ export class ClientList {
     return this.#init.table.presentCount > 1
   }
 
-  get #hasReporter (): boolean {
+  /** Whether an owner that sends this node its news is still a member. */
+  get hasReporter (): boolean {
     return this.#reporter !== undefined && this.#init.table.isMember(this.#reporter)
   }
 

@@ -1,5 +1,5 @@
-// What only a client-only member does: it looks for an owner while it has none, and takes its news from one. An owner's
-// side of that is in client-news.ts.
+// What only a client-only member does: it takes its news from one owner, and looks for one while it has none. An
+// owner's side of that is in client-news.ts.
 
 import { ANSWER_TIME } from '../util/patience.ts'
 import { isPresent } from '../base/presence.ts'
@@ -10,7 +10,7 @@ import type { MemberChange, MemberStates } from './member-states.ts'
 import type { MemberTable } from './member-table.ts'
 import type { TablePulls } from './table-pulls.ts'
 
-/** Milliseconds between two table exchanges of a client that has no owner. */
+/** Milliseconds between two table exchanges of a client that has no reporter. */
 const PULL_INTERVAL = 2 * ANSWER_TIME
 
 interface ClientRoleInit extends MembershipContext {
@@ -36,7 +36,7 @@ export class ClientRole {
 
   start (): void {
     const { timers, random } = this.#init
-    timers.every(PULL_INTERVAL, () => { this.#seekOwner() }, random)
+    timers.every(PULL_INTERVAL, () => { this.#seekReporter() }, random)
   }
 
   /** Call this when a member that this node watches has changed. */
@@ -65,10 +65,16 @@ export class ClientRole {
     return this.list.hear(from, news)
   }
 
-  /** A client without an owner gets no news, and may hear of one only from another client. */
-  #seekOwner (): void {
-    const { table, pulls, random } = this.#init
-    const ids = table.presentCount > 1 ? [] : pulls.connected(this.list.present())
+  /**
+   * A client without a reporter gets no news, so it asks an owner, or else another client. Otherwise:
+   * 1. Its reporter ends, and a new owner joins.
+   * 2. The other owners take the new one for its reporter, but the two have never heard of each other.
+   */
+  #seekReporter (): void {
+    const { self, table, pulls, random } = this.#init
+    if (this.list.hasReporter) return
+    const owners = table.present().filter(({ id }) => id !== self)
+    const ids = pulls.connected(owners.length > 0 ? owners : this.list.present())
     if (ids.length > 0) pulls.pull(ids[Math.floor(random() * ids.length)])
   }
 }

@@ -54,6 +54,16 @@ describe('a client', () => {
     expect(fleet.clients.map(({ core }) => core.view.ownerCount)).to.deep.equal([1, 1, 1])
   })
 
+  it('hears of a new store that becomes its reporter while the last one has just died', async () => {
+    for (let i = 0; i < 9; i++) fleet.addClient()
+    await fleet.run(6_000)
+    fleet.stores[0]?.freeze()
+    fleet.addStore()
+    await fleet.run(12_000)
+    const newest = fleet.stores.at(-1) as SimNode
+    expect(fleet.clients.filter(({ core }) => !core.view.has(newest.id))).to.have.length(0)
+  })
+
   it('gets its list back if another owner has replaced it, although nothing changes any more', async () => {
     // one of the two is not its reporter
     for (const { id } of fleet.stores) {

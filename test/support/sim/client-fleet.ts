@@ -27,6 +27,10 @@ export class ClientFleet {
     await this.run(SETTLED)
   }
 
+  addStore (): void {
+    this.stores.push(this.#launch(false))
+  }
+
   addClient (): void {
     this.clients.push(this.#launch(true))
   }
