@@ -1,10 +1,10 @@
-// Completes the writes that begin during a node's first search for members. Such a write runs at once, among the
-// members that are known by then, if any. When the search has ended, its removals are broadcast again. They keep their
-// tickets, so a member that has heard of them keeps what was stored afterwards, such as the value of the write itself.
+// Completes the writes that begin during a node's first search for members. A removal runs at once, among the members
+// that are known by then, if any, and is broadcast again when the search has ended. It keeps its ticket, so a member
+// that has heard of it keeps what was stored afterwards. A set or a touch needs the key's owner, so it waits.
 
 import { InvalidationIncompleteError } from '../../base/errors.ts'
 import { inFrames, weightOf } from '../../rpc/wire/removal-frames.ts'
-import { within } from '../../util/clock.ts'
+import { whenSettled, within } from '../../util/clock.ts'
 import { INVALIDATION_TIMEOUT } from '../../util/time-windows.ts'
 import { isOfKeys } from '../broadcast/machine.ts'
 import type { Announced } from '../../base/removal.ts'
@@ -17,7 +17,7 @@ export class EarlyWrites {
   readonly #repeat: Repeat
   readonly #broadcasts: Array<{ removals: readonly Announced[], done: Promise<void> }> = []
   /** Shared by all writes of one search. */
-  #repetition: { search: Promise<unknown>, done: Promise<void> } | undefined
+  #repetition: { search: Promise<unknown>, done: Promise<void>, isOver: boolean } | undefined
 
   constructor (ports: Ports, repeat: Repeat) {
     this.#ports = ports
@@ -53,15 +53,32 @@ export class EarlyWrites {
     return Promise.all([done, ended]).then(() => repeated)
   }
 
+  /**
+   * Resolves when a set or a touch may go to the key's owner. Without this wait, a value is lost:
+   * 1. This node knows no other, and stores the value itself.
+   * 2. It meets the cluster, and hears of an earlier set of the key, which drops the value.
+   * An overdue set loses its value too, so the wait takes at most half of `maxWriteWait`.
+   *
+   * @returns undefined if there is nothing to wait for. The promise never rejects
+   */
+  untilOwnersKnown (): Promise<void> | undefined {
+    const { search, awake, maxWriteWait = Infinity } = this.#ports
+    if (search?.ending !== undefined) void this.#repeatAfter(search.ending)
+    if (this.#repetition?.isOver !== false) return undefined
+    const patience = Math.min(maxWriteWait / 2, INVALIDATION_TIMEOUT)
+    return within(awake, patience, this.#repetition.done.catch(() => {}), () => {})
+  }
+
   #repeatAfter (search: Promise<Error | undefined>): Promise<void> {
     if (this.#repetition?.search !== search) {
       const done = search.then(async refusal => {
         await this.#repeatAll()
         if (refusal !== undefined) throw refusal
       })
-      this.#repetition = { search, done }
+      const repetition = { search, done, isOver: false }
+      this.#repetition = repetition
       // the calls report a failure, unless they have failed before
-      done.catch(() => {})
+      whenSettled(done, () => { repetition.isOver = true })
     }
     return this.#repetition.done
   }

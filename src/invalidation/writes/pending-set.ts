@@ -96,7 +96,7 @@ export class PendingSet {
   start (): void {
     if (this.state !== 'waiting') return
     this.state = 'storing'
-    this.#parts.completer.afterResync(() => this.#run()).then(
+    this.#parts.completer.afterSearch(() => this.#run()).then(
       () => { if (this.state !== 'discarded') this.#end() },
       (err: unknown) => { if (this.state !== 'discarded') this.#end(err) }
     )

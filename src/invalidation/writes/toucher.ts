@@ -72,7 +72,7 @@ export class Toucher {
     this.#open.add(subject, wanted)
     try {
       await backlog.ask(() =>
-        calls.run(group, caller => (working = completer.afterResync(() => work(caller))), { signal }))
+        calls.run(group, caller => (working = completer.afterSearch(() => work(caller))), { signal }))
       return touched
     } finally {
       // the work may outlast its call
