@@ -4,6 +4,7 @@ import { inspect } from 'node:util'
 import { GET, GET_MANY, traced, tracedRemoval, type GetTrace } from '../base/tracing.ts'
 import { Batch, reportHit, type Counted, type GetReport, type WaitOptions } from '../group/gets/batch.ts'
 import { currentDependencies, noteWritten } from '../group/tags/dependencies.ts'
+import { limitedTags } from '../group/tags/limit.ts'
 import { KeyListing } from '../group/gets/list-keys.ts'
 import { ageOf, locate } from '../group/gets/locate.ts'
 import { peek } from '../group/gets/peek.ts'
@@ -12,8 +13,9 @@ import { untilAborted } from '../util/abort-signal.ts'
 import { detached } from '../util/strings.ts'
 import { contextOption, inferenceOfClosure, warnOfInference } from '../base/context-option.ts'
 import { show } from '../base/errors.ts'
+import { aliasesOf } from '../base/key-spellings.ts'
 import { storedKey, withinLimit } from '../base/long-keys.ts'
-import { removalOf, type Removal } from '../base/removal.ts'
+import { removalOf, type NewValue, type Removal } from '../base/removal.ts'
 import { lifetime, oneOf, optionsObject, refuseKey, tagOption, tagsOption } from '../base/validation.ts'
 import { finishCall } from './call.ts'
 import { SET_OPTIONS, checkKeys, checkOptions, valueOptions, waitOptions } from './call-options.ts'
@@ -285,22 +287,34 @@ export class GroupHandle<V> implements Group<V> {
     const { name: group, encoder, peers } = this.#group
     const { ttl, tags } = valueOptions(this.#group, key, options)
     const wait = oneOf('wait', options.wait, ['all', 'owner'], 'all')
-    if (ttl < 0) return this.#remove([this.#removalOf([key])], { signal: options.signal })
+    if (ttl < 0) return this.#removeKeys([key], { signal: options.signal })
     this.#group.checkOpen()
     this.#host.onMake()
     const newValue = { group, key: detached(key), bytes: encoder.encode(key, value), ttl, tags, format: encoder.format }
     noteWritten(this.#group.reads, tags)
     if (!peers.isEnabled) return this.#remove([removalOf(newValue)], { signal: options.signal })
+    const setting = this.#store(newValue, wait, options.signal, bulk)
+    if (!this.#mayTurnOutCalls || aliasesOf(key).length === 0) return setting
+    return this.#againIfCalls(setting, () => {
+      if (peers.openWrites.unstoredValue(group, key) !== newValue) return this.#removeKeys([key], undefined)
+      const tags = limitedTags(group, newValue.tags, this.#group.ownDependencies(key))
+      return this.#store({ ...newValue, tags }, wait, options.signal)
+    })
+  }
+
+  #store (newValue: NewValue, wait: 'all' | 'owner', signal: AbortSignal | undefined, bulk?: Bulk): Promise<void> {
+    const { group, key } = newValue
+    const { peers } = this.#group
     // the new value depends on the other spellings. Their removal names its key too, so the set waits for that
     const keys = this.#group.ring.memoized === undefined ? [] : this.#spellings.namesOf(newValue.key)
-    const removing = keys.length > 1 && this.#removeOnce([{ kind: 'keys', group, keys }], options.signal)
+    const removing = keys.length > 1 && this.#removeOnce([{ kind: 'keys', group, keys }], signal)
     peers.touches.onSet(group, key)
     const onLost = this.#host.writes.recordSet(group, newValue.key, keys)
     if (this.#group.holdsResults) currentDependencies()?.wrote(group, [key])
     this.#group.reader.sendAll()
     // not awaited: this call would keep the value in memory after a later set has replaced it
     const setting = tracedRemoval([{ group, kind: 'set', keys: [key] }], () =>
-      peers.removals.set(newValue, wait, options.signal, bulk, onLost))
+      peers.removals.set(newValue, wait, signal, bulk, onLost))
     if (onLost !== undefined) setting.catch(onLost)
     return removing === false ? setting : this.#spellings.during(key, Promise.all([removing, setting]))
   }
@@ -314,11 +328,11 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   async remove (key: string, options?: SignalOptions): Promise<void> {
-    await this.#remove([this.#removalOf([key])], options)
+    await this.#removeKeys([key], options)
   }
 
   async expire (key: string, options?: SignalOptions): Promise<void> {
-    await this.#remove([{ ...this.#removalOf([key]), isExpiry: true }], options)
+    await this.#removeKeys([key], options, { isExpiry: true })
   }
 
   async expireByTag (tag: string, options?: SignalOptions): Promise<void> {
@@ -330,8 +344,39 @@ export class GroupHandle<V> implements Group<V> {
     keys = [...keys].map(key => storedKey(key, this.#group))
     // one misspelt key must not leave the others outdated
     const valid = this.#group.ring.memoized === 'arguments' ? keys.filter(key => isCallKey(key)) : keys
-    if (valid.length > 0) await this.#remove([this.#removalOf(valid)], options)
+    if (valid.length > 0) await this.#removeKeys(valid, options)
     if (valid.length < keys.length) for (const key of keys) checkCallKey(this.name, key)
+  }
+
+  #removeKeys (keys: readonly string[], options: SignalOptions | undefined, kind?: { isExpiry: true }): Promise<void> {
+    const removal = { ...this.#removalOf(keys), ...kind }
+    const removing = this.#remove([removal], options)
+    if (!this.#mayTurnOutCalls) return removing
+    return this.#againIfCalls(removing, async () => {
+      const calls = this.#group.ring.memoized === 'arguments' ? keys.filter(key => isCallKey(key)) : keys
+      const others = [...new Set(this.#removalOf(calls).keys).difference(new Set(removal.keys))]
+      if (others.length > 0) await this.#remove([{ ...removal, keys: others }], options)
+    })
+  }
+
+  /** Whether the first search may yet find members for which this group is a memoized function. */
+  get #mayTurnOutCalls (): boolean {
+    const { peers, ring, hasLoader } = this.#group
+    return peers.removals.searching !== undefined && !hasLoader && ring.memoized === undefined
+  }
+
+  /** If they are found, `again` extends a write to the other spellings of its keys, before the write resolves. */
+  async #againIfCalls (writing: Promise<void>, again: () => Promise<void>): Promise<void> {
+    const { peers, ring } = this.#group
+    const extension = { hasBegun: false }
+    const extending = Promise.resolve(peers.removals.searching).then(() => {
+      extension.hasBegun = true
+      return ring.memoized === undefined ? undefined : again()
+    })
+    // a write that has failed, or was overdue, has reported that already
+    extending.catch(() => {})
+    await writing
+    if (extension.hasBegun) await extending
   }
 
   /**

@@ -127,7 +127,7 @@ export class GroupRegistry {
       observer: monitor.metrics,
       memory,
       onTerms: cluster.announceGroups,
-      isRemovedByWrite: sources => this.#node.writes.hasRemoved(sources),
+      written: this.#node.writes,
       onStale: monitor.staleReporter(name),
       usage: HTTP_SERVER_GROUPS.includes(name) ? new Usage() : monitor.figures.usage
     })

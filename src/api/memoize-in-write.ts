@@ -1,43 +1,73 @@
 // Memoized calls in the async context of `cache.write`, whose functions may see a transaction.
 
 import { warnOfInference } from '../base/context-option.ts'
-import { groupDependency, groupId, keyDependency } from '../base/dependencies.ts'
-import { noteRead } from '../group/tags/dependencies.ts'
+import { watchingReads } from '../group/tags/dependencies.ts'
 import { GroupHandle } from './group-handle.ts'
-import { getUnshared } from './uncached.ts'
+import { getUnshared, isTouchedByWrite } from './uncached.ts'
+import type { GroupState } from '../group/group-state.ts'
 import type { MemoizedCall, CallMakers } from './memoize-maker.ts'
 
 /**
- * Only a function without tags that cannot see the transaction, through its context, its `this` or an argument
- * that `key` ignores, takes the cached route in a write scope. Inherited tags show only when it runs, so the writer
- * stops waiting at their first sign: the load may be waiting for the writer's connection or locks.
- * Nor does a call take it if the write has removed its key, or any key of a group that the function reads: only a run
- * shows which keys it reads.
+ * A call runs for the writer alone if it can see the transaction, through its context, its `this` or an argument that
+ * `key` ignores. So does a call whose result {@link isTouchedByWrite}. Any other call gets the shared result.
+ *
+ * Only a run shows what a result is built from, so a call may need both. What the function has read so far decides only
+ * which comes first: a shared load that reads the writer's rows may be waiting for its connection or its locks.
  */
 export async function callInWrite<V> (
   group: GroupHandle<V>, makers: CallMakers<V>, call: MemoizedCall, signal?: AbortSignal
 ): Promise<V> {
   const { key } = call
-  const { keys, context } = makers.definition
+  const { keys, context, tags } = makers.definition
   const state = GroupHandle.stateOf(group)
-  const { reads } = state
+  const { name, reads } = state
   const maker = makers.declared(call)
-  const mayHoldTransaction = context !== 'none' && keys === 'custom'
-  noteRead(reads, undefined, key, state.memory.describe(key, state.clock.now(), 'servable'))
-  const own = [keyDependency(state.name, key), groupDependency(groupId(state.name))]
-  const mayBeRemoved = (): boolean => state.host.isRemovedByWrite?.([...own, ...state.presumedSources(key)]) === true
-  if (reads.hasTags || mayHoldTransaction || mayBeRemoved() || maker.makeInBackground === undefined) {
-    return getUnshared(state, key, maker, reads.hasTags ? 'none' : 'untagged', { signal })
+  if (typeof tags === 'function' || tags.length > 0) return getUnshared(state, key, maker, 'none', { signal })
+  const maySeeTransaction = (context !== 'none' && keys === 'custom') || maker.makeInBackground === undefined
+  if (maySeeTransaction || isTouchedByWrite(state, name, key, state.ownDependencies(key))) {
+    return getUnshared(state, key, maker, 'untagged', { signal })
   }
-  const { promise, resolve } = Promise.withResolvers<{ value: V } | void>()
-  reads.onTags.add(resolve)
   // a failure may be for lack of an uncommitted row
-  GroupHandle.getOrMake(group, key, signal, () => maker).then(value => { resolve({ value }) }, () => { resolve() })
-  const cached = await promise
-  reads.onTags.delete(resolve)
-  // its first run shows what the function reads
-  if (cached !== undefined && !mayBeRemoved()) return cached.value
-  return getUnshared(state, key, maker, cached === undefined ? 'none' : 'untagged', { signal })
+  const getShared = (): Promise<Outcome<V> | undefined> =>
+    outcomeOf(state, () => GroupHandle.getOrMake(group, key, signal, () => maker)).catch(() => undefined)
+  const mayBeTouched = (): boolean => reads.hasTags || state.host.written?.hasWritten(reads.knownSources) === true
+  let sharing: ReturnType<typeof getShared> | undefined
+  if (!mayBeTouched()) {
+    sharing = getShared()
+    const shared = await unless(mayBeTouched, reads.onChange, sharing)
+    if (shared !== 'interrupted') {
+      return shared?.isTouched === false ? shared.value : getUnshared(state, key, maker, 'none', { signal })
+    }
+  }
+  const run = { isMade: false }
+  const own = await outcomeOf(state, () => getUnshared(state, key, maker, 'untagged', { signal }, () => {
+    run.isMade = true
+  }))
+  const shared = own.isTouched || !run.isMade ? undefined : await (sharing ?? getShared())
+  return shared?.isTouched === false ? shared.value : own.value
+}
+
+interface Outcome<V> { readonly value: V, readonly isTouched: boolean }
+
+/** Gets a value, and finds out whether the write has touched any value that was read for it. */
+async function outcomeOf<V> (state: GroupState<V>, get: () => Promise<V>): Promise<Outcome<V>> {
+  const read: Array<[group: string, key: string, tags: readonly string[]]> = []
+  const value = await watchingReads((source, key, tags) => { read.push([source.group.name, key, tags]) }, get)
+  return { value, isTouched: read.some(each => isTouchedByWrite(state, ...each)) }
+}
+
+/** Waits for `work`, unless a condition comes true first. @param listeners - are called when it may have changed */
+async function unless<T> (
+  condition: () => boolean, listeners: Set<() => void>, work: Promise<T>
+): Promise<T | 'interrupted'> {
+  while (!condition()) {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    listeners.add(resolve)
+    const done = await Promise.race([work.then(result => ({ result })), promise])
+    listeners.delete(resolve)
+    if (done !== undefined) return done.result
+  }
+  return 'interrupted'
 }
 
 /**
@@ -51,7 +81,6 @@ export async function callAfterWrite<V> (
   const state = GroupHandle.stateOf(group)
   const maker = await makers.shared(call)
   if (maker.makeInBackground !== undefined) return GroupHandle.getOrMake(group, key, signal, () => maker)
-  const forWriter = state.reads.hasTags ? 'none' : 'untagged'
   const warn = (): void => { warnOfInference(maker.inference?.(), 'after write') }
-  return getUnshared(state, key, maker, maker.keepsContext === true ? forWriter : 'all', { signal }, warn)
+  return getUnshared(state, key, maker, maker.keepsContext === true ? 'untagged' : 'all', { signal }, warn)
 }

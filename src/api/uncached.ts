@@ -2,9 +2,10 @@
 // sharing it. Write scopes and `verify` use them.
 
 import { TimeoutError } from '@libp2p/interface'
+import { groupDependency, groupId, keyDependency } from '../base/dependencies.ts'
 import { LoadError } from '../base/errors.ts'
-import { sourcesOf } from '../base/removal.ts'
 import { isValidKey, lifetime, tagsOption } from '../base/validation.ts'
+import { plainKey } from '../base/variants.ts'
 import { classVariantOf } from '../group/gets/class-learner.ts'
 import { currentDependencies, hasTags, noteRead } from '../group/tags/dependencies.ts'
 import { untilAborted } from '../util/abort-signal.ts'
@@ -115,11 +116,21 @@ export function runUncached<V> (
   return getUnshared(group, key, maker, 'none', wait)
 }
 
-/** The other spellings of the key do not count, since the write removes them when it sets this value. */
+/** A value that the write itself has set counts as untouched, although it depends on the other spellings of its key. */
 function isUntouchedByWrite<V> (group: GroupState<V>, key: string, tags: readonly string[]): boolean {
-  const spellings = group.ownDependencies(key)
-  const sources = sourcesOf(tags).filter(source => !spellings.includes(source))
-  return !hasTags(tags) && group.host.isRemovedByWrite?.(sources) !== true
+  if (group.host.written?.hasSet(group.name, key) === true) return !hasTags(tags)
+  return !isTouchedByWrite(group, group.name, key, tags)
+}
+
+/**
+ * Whether the `cache.write` around the current call has written a value of any group, or what it was built from. A
+ * value with tags always counts, because the write may remove them at its end.
+ */
+export function isTouchedByWrite<V> (
+  { host }: GroupState<V>, group: string, key: string, tags: readonly string[]
+): boolean {
+  const own = [keyDependency(group, plainKey(key)), groupDependency(groupId(group))]
+  return hasTags(tags) || host.written?.hasWritten([...own, ...tags]) === true
 }
 
 /** Waits for `work` until the caller's timeout or signal. The work goes on. */

@@ -87,7 +87,6 @@ export function sortedSpelling (key: string): string {
   return key.includes('{') ? argumentsOf(key, false)?.map(({ text }) => text).join() ?? key : key
 }
 
-/** The key that all spellings of a call have in common. */
 function canonicalSpelling (key: string): string {
   const args = argumentsOf(key, true)
   if (args === undefined) return key
@@ -108,6 +107,11 @@ function endsAsInMap (args: readonly KeyPart[]): boolean {
 export function aliasesOf (key: string): string[] {
   if (!MAY_VARY.test(key)) return []
   return [...new Set([canonicalSpelling(key), sortedSpelling(key)])].filter(alias => alias !== key)
+}
+
+/** The key that all spellings of a call have in common, and on which each of the others depends. */
+export function canonicalKey (key: string): string {
+  return MAY_VARY.test(key) ? canonicalSpelling(key) : key
 }
 
 /** Shortens a key, or a part of one, that is too long. Its canonical spelling follows the digest, if that differs. */

@@ -3,6 +3,7 @@
 // invalidation of a set.
 
 import { ANY_TAG } from '../util/reserved-tags.ts'
+import { sparedKeys } from './variants.ts'
 import {
   anyKeyDependency, familyDependency, groupDependency, groupId, isDependency, isTagLike, keyDependency, kindOf
 } from './dependencies.ts'
@@ -89,6 +90,17 @@ export function namesOf (removal: Removal): readonly string[] {
     case 'tag': return [removal.tag]
     case 'keys': return removal.keys
   }
+}
+
+/** The keys whose sets a removal leaves in place, although it removes their other spellings. */
+export function sparedBy (removal: Invalidation): ReadonlySet<string> | undefined {
+  return removal.kind === 'keys' ? sparedKeys(removal.keys) : undefined
+}
+
+/** The keys of a removal, without those that it spares. */
+export function removedKeys ({ keys }: KeyRemoval): readonly string[] {
+  const spared = sparedKeys(keys)
+  return spared === undefined ? keys : keys.filter(key => !spared.has(key))
 }
 
 export function isExpiry (removal: Removal): boolean {

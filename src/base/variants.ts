@@ -12,6 +12,24 @@ export function isVariant (key: string): boolean {
   return at >= 0 && key.charCodeAt(at) === 0 && key.startsWith(SEPARATOR, at)
 }
 
+/** No digest has this form. */
+const SPARED = `${SEPARATOR}spared!`
+
+/**
+ * In a removal, this name spares the value that was set under a key. It has the form of a variant, so no key of the
+ * application equals it, and a member of 1.0 takes it for a key without a value.
+ */
+export function sparing (key: string): string {
+  return key + SPARED
+}
+
+/** The keys that the names of a removal spare; undefined if there are none. */
+export function sparedKeys (names: readonly string[]): ReadonlySet<string> | undefined {
+  let spared: Set<string> | undefined
+  for (const name of names) if (isVariant(name) && name.endsWith(SPARED)) (spared ??= new Set()).add(plainKey(name))
+  return spared
+}
+
 /** The key as the application knows it. */
 export function plainKey (key: string): string {
   return isVariant(key) ? key.slice(0, -SUFFIX_LENGTH) : key

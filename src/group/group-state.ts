@@ -6,6 +6,7 @@ import { CallBudget } from '../base/call-budget.ts'
 import { groupId, isOnKeys, keyDependency, kindOf, sourceOf } from '../base/dependencies.ts'
 import { PeerUnreachableError, isAnswer, isCircular, isLoadFailure, type KeyErrorInit } from '../base/errors.ts'
 import { aliasesOf } from '../base/key-spellings.ts'
+import { sparedBy, type Removal } from '../base/removal.ts'
 import { isVariant, plainKey } from '../base/variants.ts'
 import { LoadTimes, type Usage } from '../usage/index.ts'
 import { GroupMemory } from '../memory/group-memory.ts'
@@ -20,7 +21,6 @@ import { Reads } from './tags/reads.ts'
 import { Round } from './round.ts'
 import { UncachedCalls } from './uncached-calls.ts'
 import { Versions } from './versions.ts'
-import type { Removal } from '../base/removal.ts'
 import type { Dependents } from '../invalidation/dependents.ts'
 import type { FlightLog } from '../invalidation/flight-log.ts'
 import type { Member } from '../base/types/group.ts'
@@ -52,8 +52,13 @@ interface GroupHost {
   readonly observer?: Observer | undefined
   /** Called when the group has changed its terms by itself. */
   readonly onTerms?: () => void
-  /** Whether the `cache.write` that makes the current call has removed one of these sources. */
-  readonly isRemovedByWrite?: (sources: readonly string[]) => boolean
+  /** What the `cache.write` that makes the current call has written so far. */
+  readonly written?: {
+    /** Whether it has removed or set what any of these dependencies names. */
+    hasWritten (dependencies: readonly string[]): boolean
+    /** Whether its last write to any spelling of a key has set that very key. */
+    hasSet (group: string, key: string): boolean
+  }
   /** The limit for all groups of the node. */
   readonly memory?: NodeMemory | undefined
   /** Called when the group begins to answer with stale values because loading fails, and with undefined at the end. */
@@ -189,7 +194,7 @@ export class GroupState<V> {
   }
 
   invalidateDependents (removal: Removal): void {
-    this.memory.invalidateDependents(removal)
+    this.memory.invalidateDependents(removal, removal.group === this.name ? sparedBy(removal) : undefined)
   }
 
   /** Call this when a value depends on a key of this group. */

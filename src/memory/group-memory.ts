@@ -8,7 +8,7 @@
 import { hash32 } from '../ring/hash-ring.ts'
 import { MAX_PACKED_BYTES, MAX_FALLBACKS, UNSET_TTL } from '../util/constants.ts'
 import { groupDependency, groupId } from '../base/dependencies.ts'
-import { coveredTags, isExpiry, removedSources, type Invalidation, type Removal } from '../base/removal.ts'
+import { coveredTags, isExpiry, removedSources, sparedBy, type Invalidation, type Removal } from '../base/removal.ts'
 import { FALLBACK_TTL } from '../util/time-windows.ts'
 import { ValueDecoder } from './value-decoder.ts'
 import {
@@ -544,30 +544,33 @@ export class GroupMemory<V> {
         for (const slot of table.tags.slotsOf(tag)) this.drop(slot, onlyCopies, cause)
       }
     } else {
+      const spared = sparedBy(removal)
       for (const key of removal.keys) {
         const hash = hash32(key)
-        this.drop(this.slotOf(key, false, hash), onlyCopies, cause)
-        this.drop(table.find(hash, true, key), onlyCopies, cause)
+        this.drop(this.slotOf(key, false, hash), onlyCopies, cause, spared)
+        this.drop(table.find(hash, true, key), onlyCopies, cause, spared)
       }
     }
   }
 
   /** Applies a removal in any group to the entries that were built from what it names. */
-  invalidateDependents (removal: Removal): void {
+  invalidateDependents (removal: Removal, spared?: ReadonlySet<string>): void {
     const { tags } = this.table
     if (isExpiry(removal)) this.sweep()
     const cause = { ...causeOf(removal), source: removal.group }
     const source = groupDependency(groupId(removal.group))
     for (const tag of removal.kind === 'tag' ? coveredTags(removal) : removedSources(removal)) {
       for (const slot of tags.slotsOf(tag)) {
-        if (removal.kind !== 'tag' || tags.has(slot, source)) this.drop(slot, false, cause)
+        if (removal.kind !== 'tag' || tags.has(slot, source)) this.drop(slot, false, cause, spared)
       }
     }
   }
 
-  private drop (slot: number, onlyCopies: boolean, cause: Cause): void {
+  /** @param spared - keys whose values stay if they were set. A result has a version instead */
+  private drop (slot: number, onlyCopies: boolean, cause: Cause, spared?: ReadonlySet<string>): void {
     const table = this.table
     if (table.list[slot] === NONE || (onlyCopies && table.list[slot] !== COPY)) return
+    if (spared?.has(table.keyOf(slot)) === true && table.tags.versions[slot] === undefined) return
     this.eviction.noteEnd(slot, cause)
     if (cause.reason === 'expired' && table.lease[slot] === undefined) {
       this.setFreshUntil(slot, Math.min(table.freshUntil[slot] as number, this.clock.now()))

@@ -31,8 +31,6 @@ async function setUp (options: MemberOptions = {}) {
   await rows.service.get('k')
   await sessions.service.set(cluster.key('service', 'script'), 'old')
   row = 'new'
-  // a new process applies the writes of the last seconds to its own values too
-  await sleep(20_000)
   const source = slowSource()
   cluster.isolate('service')
   await cluster.add('script', { discovery: source.discovery, ...options })
@@ -82,6 +80,45 @@ describe('a write during the first search', () => {
     await sleep(5_000)
     expect(await sessions.service.getMany(keys)).to.deep.equal(['new', 'new'])
   })
+
+  it('keeps a set that follows a removal of its key', async () => {
+    const { cluster, sessions, findService } = await setUp()
+    const keys = [cluster.key('service', 'script'), cluster.key('script', 'service')]
+    const writing = Promise.all([sessions.script.removeMany(keys), ...keys.map(key => sessions.script.set(key, 'new'))])
+    await Promise.all([findService(), writing])
+    await sleep(5_000)
+    expect(await sessions.service.getMany(keys)).to.deep.equal(['new', 'new'])
+  })
+
+  it('keeps a set that is overdue, if it finds nobody', async () => {
+    const { sessions } = await setUp({ maxWriteWait: 200 })
+    await sessions.script.set('a', 'in')
+    expect(await sessions.script.get('a')).to.equal('in')
+  })
+
+  it('gives a value of the members that are found a new lifetime', async () => {
+    const { cluster, sessions, findService } = await setUp()
+    const key = cluster.key('service', 'script')
+    const [isTouched] = await Promise.all([sessions.script.touch(key, { ttl: '1s' }), findService()])
+    await sleep(2_000)
+    expect([isTouched, await sessions.service.get(key)]).to.deep.equal([true, undefined])
+  })
+
+  for (const kind of ['remove', 'set'] as const) {
+    it(`reaches the other spellings of a call that only the members know: ${kind}`, async () => {
+      const { cluster, script, findService } = await setUp()
+      let row = 'old'
+      const user = cluster.member('service').memoize('user', (_id: number | string) => row)
+      await Promise.all([user(7), user('7')])
+      row = 'new'
+      const named = script.group<string>('user')
+      await Promise.all([kind === 'set' ? named.set('"7"', 'set') : named.remove('"7"'), findService()])
+      expect([await user(7), await user('7')]).to.deep.equal(['new', kind === 'set' ? 'set' : 'new'])
+      row = 'newer'
+      await user.remove(7)
+      expect(await user('7')).to.equal('newer')
+    })
+  }
 
   it('is not ended by a member that is still searching too', async () => {
     const { cluster, rows, findService } = await setUp()

@@ -84,6 +84,22 @@ describe('the spellings of a call', () => {
     expect([await b('7'), await b(7)]).to.deep.equal([3, -5])
   })
 
+  for (const [set, other] of [[7, '7'], ['7', 7]]) {
+    it(`are removed after the commit, except for the one that the write has set, a ${typeof set}`, async () => {
+      const [a, b, named] = await start()
+      const cache = (await sharedCluster('a', 'b', 'c')).member('a')
+      const stored = Promise.withResolvers<void>()
+      const beforeCommit = stored.promise.then(() => b(other))
+      await cache.write(async () => {
+        await a.remove(other)
+        await a.group.set(a.key(set), -1)
+        stored.resolve()
+        expect([await beforeCommit, await a(set)]).to.deep.equal([1, -1])
+      })
+      expect([await b(set), await named.get(a.key(set)), await b(other)]).to.deep.equal([-1, -1, 2])
+    })
+  }
+
   it('keep that order within a setMany, and for its sets that have not begun', async () => {
     const [a, b] = await start()
     await a.group.setMany([['"7"', -1], ['7', -2]])

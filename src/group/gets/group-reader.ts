@@ -16,7 +16,7 @@ import { MISS } from '../../memory/group-memory.ts'
 import { rightAfter } from '../../util/clock.ts'
 import { DEFAULT_HEDGE, MAX_BATCH_KEYS } from '../../util/constants.ts'
 import { MAX_COPY_TTL } from '../../util/time-windows.ts'
-import { currentDependencies, noteRead, type Dependencies } from '../tags/dependencies.ts'
+import { currentDependencies, noteRead, type Recorder } from '../tags/dependencies.ts'
 import { Batch, reportHit, type BatchReader, type GetReport, type WaitOptions } from './batch.ts'
 import { ClassLearner, classVariantOf } from './class-learner.ts'
 import { withoutLoader, type GetAttempt } from './failover.ts'
@@ -77,7 +77,7 @@ export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
    * @param canMake - the caller can make the value, so it takes none whose class this process has yet to learn
    * @throws NotStartedError | CodecError
    */
-  lookUp (key: string, now: number, dependencies: Dependencies | undefined, canMake = false): V | typeof MISS {
+  lookUp (key: string, now: number, dependencies: Recorder | undefined, canMake = false): V | typeof MISS {
     const { group } = this
     const { memory, counts, reads, host: { usage } } = group
     group.checkOpen()
@@ -118,7 +118,7 @@ export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
 
   /** {@link lookUp} for a key whose set is in progress in this process. */
   private readUnstored (
-    key: string, unstored: Content | 'overtaken', dependencies: Dependencies | undefined
+    key: string, unstored: Content | 'overtaken', dependencies: Recorder | undefined
   ): V | typeof MISS {
     const { group } = this
     if (unstored === 'overtaken') {

@@ -1,7 +1,7 @@
 // What this process knows about the reads of one group: whether its values have tags, and which groups its loads read.
-// A writer needs that to decide whether it may use a cached value; see api/memoize-in-write.ts.
+// That decides whether a caller waits for a load in progress; see api/memoize-in-write.ts and flights.ts.
 
-import { anyKeyDependency, groupDependency } from '../../base/dependencies.ts'
+import { anyKeyDependency, groupDependency, groupId } from '../../base/dependencies.ts'
 
 interface ReadGroup {
   readonly name: string
@@ -12,24 +12,24 @@ interface ReadGroup {
 
 export class Reads {
   readonly group: ReadGroup
-  /** Stands for all keys of the groups whose keys its loads have depended on, at any depth. */
+  /** Stands for all keys of the groups that its loads have read, at any depth. */
   readonly knownSources: string[] = []
-  readonly #knownIds = new Set<string>()
   /** Whether values of the group may have tags, their own or inherited ones. Once true, it stays true. */
   hasTags = false
   /** The groups that loads of this one have read. */
   readonly sources = new Set<Reads>()
-  /** Called when {@link hasTags} becomes true. */
-  readonly onTags = new Set<() => void>()
+  /** Called when {@link hasTags} or {@link knownSources} changes. */
+  readonly onChange = new Set<() => void>()
+  readonly #knownIds = new Set<string>()
 
   constructor (group: ReadGroup) {
     this.group = group
   }
 
-  readonly noteTags = (): void => {
+  noteTags (): void {
     if (this.hasTags) return
     this.hasTags = true
-    for (const listener of this.onTags) listener()
+    for (const listener of this.onChange) listener()
   }
 
   /** Call this when a load of this group depends on a key of the group with this id. */
@@ -37,13 +37,19 @@ export class Reads {
     if (this.#knownIds.has(id)) return
     this.#knownIds.add(id)
     this.knownSources.push(anyKeyDependency(id), groupDependency(id))
+    for (const listener of this.onChange) listener()
   }
 
-  /** Call this when a load of this group reads another group, whose tags it may then inherit. */
+  /** Call this when a load of this group reads another group, whose tags and sources it may then inherit. */
   addSource (source: Reads): void {
     if (this.sources.has(source)) return
+    const inherit = (): void => {
+      if (source.hasTags) this.noteTags()
+      for (const id of source.#knownIds) this.addKeySource(id)
+    }
     this.sources.add(source)
-    source.onTags.add(this.noteTags)
-    if (source.hasTags) this.noteTags()
+    source.onChange.add(inherit)
+    this.addKeySource(groupId(source.group.name))
+    inherit()
   }
 }
