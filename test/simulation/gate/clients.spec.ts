@@ -55,11 +55,15 @@ describe('a client', () => {
   })
 
   it('hears of a new store that becomes its reporter while the last one has just died', async () => {
-    for (let i = 0; i < 9; i++) fleet.addClient()
+    for (let i = 0; i < 21; i++) fleet.addClient()
     await fleet.run(6_000)
-    fleet.stores[0]?.freeze()
+    // the news of this client delays the next batch
+    fleet.addClient()
+    await fleet.run(100)
+    fleet.stores[0]?.crash()
+    await fleet.run(100)
     fleet.addStore()
-    await fleet.run(12_000)
+    await fleet.run(6_000)
     const newest = fleet.stores.at(-1) as SimNode
     expect(fleet.clients.filter(({ core }) => !core.view.has(newest.id))).to.have.length(0)
   })
