@@ -80,7 +80,7 @@ export type {
   ManyKey,
   Size
 } from './base/types/group.ts'
-export type { MemoizeOptions, Memoized } from './base/types/memoize.ts'
+export type { MemoizeOptions, Memoized, MemoizeScope } from './base/types/memoize.ts'
 export type {
   Discovery,
   DiscoveryContext,

@@ -84,7 +84,8 @@ export const PAGES = [
     title: 'Memoized functions',
     sections: [
       everyday(options('MemoizeOptions', 'Options'), 'ttl tags errors key'),
-      everyday(object('Memoized', 'The function', 'memoized.'), 'remove clear')
+      everyday(object('Memoized', 'The function', 'memoized.'), 'remove clear'),
+      object('MemoizeScope', 'A scope', 'scope.')
     ]
   },
   {

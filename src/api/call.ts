@@ -15,7 +15,7 @@ import { MISS } from '../memory/group-memory.ts'
 import { MakerCaller } from '../util/caller.ts'
 import { outsideButTraced } from '../util/outside.ts'
 import { warnOfInference } from '../base/context-option.ts'
-import { getUnshared, patiently } from './uncached.ts'
+import { getUnshared, patiently, runUncached } from './uncached.ts'
 import type { LoadContext } from '../base/types/group.ts'
 import type { CacheGroup } from '../group/cache-group.ts'
 import type { Maker, Taker } from '../group/turns/offer.ts'
@@ -67,6 +67,7 @@ class RunningCall<V> {
 
   finish (): Promise<V> {
     const { group, maker, call: { key, cached, report, wait, verifier } } = this
+    if (maker.doubt !== undefined) return runUncached(group, key, maker, maker.doubt, wait)
     if (this.usesRequest) {
       if (this.caller.isInLateCall) return this.finishLate()
       const { make } = maker

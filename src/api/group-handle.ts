@@ -16,6 +16,7 @@ import { show } from '../base/errors.ts'
 import { aliasesOf } from '../base/key-spellings.ts'
 import { storedKey, withinLimit } from '../base/long-keys.ts'
 import { removalOf, type NewValue, type Removal } from '../base/removal.ts'
+import { guardScopes } from '../base/scope.ts'
 import { lifetime, oneOf, optionsObject, refuseKey, tagOption, tagsOption } from '../base/validation.ts'
 import { finishCall } from './call.ts'
 import { SET_OPTIONS, checkKeys, checkOptions, valueOptions, waitOptions } from './call-options.ts'
@@ -224,7 +225,8 @@ export class GroupHandle<V> implements Group<V> {
     const context = contextOption(options?.context)
     this.#group.noteClosure()
     const makerOf = (): Maker<V> => {
-      const make: Maker<V>['make'] = loadContext => load(loadContext)
+      const run = context === 'none' ? guardScopes(load) : load
+      const make: Maker<V>['make'] = loadContext => run(loadContext)
       this.#host.onMake()
       return {
         ttl: options?.ttl === undefined ? this.#group.closureTtl(key) : lifetime('ttl', options.ttl),

@@ -48,6 +48,11 @@ export class GroupRegistry {
     }
   }
 
+  /** What the options of the cache say about async contexts. */
+  get contextSettings (): Pick<Settings, 'context' | 'scope'> {
+    return this.#node.settings
+  }
+
   /** See Groupcache.group. */
   open<V> (name: string, options?: GroupOptions<V>, memoized?: MemoizedFunction<V>): GroupHandle<V> {
     const { groups, memory } = this.#node

@@ -3,7 +3,7 @@
 import { warnOfInference } from '../base/context-option.ts'
 import { watchingReads } from '../group/tags/dependencies.ts'
 import { GroupHandle } from './group-handle.ts'
-import { getUnshared, isTouchedByWrite } from './uncached.ts'
+import { getUnshared, isTouchedByWrite, runUncached } from './uncached.ts'
 import type { GroupState } from '../group/group-state.ts'
 import type { MemoizedCall, CallMakers } from './memoize-maker.ts'
 
@@ -21,7 +21,8 @@ export async function callInWrite<V> (
   const { keys, context, tags } = makers.definition
   const state = GroupHandle.stateOf(group)
   const { name, reads } = state
-  const maker = makers.declared(call)
+  const maker = await makers.shared(call)
+  if (maker.doubt !== undefined) return runUncached(state, key, maker, maker.doubt, { signal })
   if (typeof tags === 'function' || tags.length > 0) return getUnshared(state, key, maker, 'none', { signal })
   const maySeeTransaction = (context !== 'none' && keys === 'custom') || maker.makeInBackground === undefined
   if (maySeeTransaction || isTouchedByWrite(state, name, key, state.ownDependencies(key))) {
@@ -80,6 +81,7 @@ export async function callAfterWrite<V> (
   const { key } = call
   const state = GroupHandle.stateOf(group)
   const maker = await makers.shared(call)
+  if (maker.doubt !== undefined) return runUncached(state, key, maker, maker.doubt, { signal })
   if (maker.makeInBackground !== undefined) return GroupHandle.getOrMake(group, key, signal, () => maker)
   const warn = (): void => { warnOfInference(maker.inference?.(), 'after write') }
   return getUnshared(state, key, maker, maker.keepsContext === true ? 'untagged' : 'all', { signal }, warn)

@@ -12,6 +12,7 @@ import { MAX_KEY_BYTES } from '../util/constants.ts'
 import { show } from '../base/errors.ts'
 import { shortenedCall, sortedSpelling } from '../base/key-spellings.ts'
 import { digestOf, shortened } from '../base/long-keys.ts'
+import { unscopedKey } from '../base/scoped-keys.ts'
 import { isSignal } from '../base/validation.ts'
 import { warnOnce } from '../util/warnings.ts'
 import { classesOf, dataOf, kindOf, usesJson, type WithToJSON } from './memoize-arguments.ts'
@@ -44,6 +45,8 @@ export class KeyEncoder {
   readonly #classes = new Map<string, string>()
   /** The digests of this call's long parts: a structure that shares parts may be exponentially larger than it seems. */
   #digests: WeakMap<object, string> | undefined
+  /** Collects objects during {@link listObjects}. */
+  #listed: Set<object> | undefined
 
   constructor (name: string) {
     this.#name = name
@@ -73,6 +76,17 @@ export class KeyEncoder {
     return key.length * 3 <= MAX_KEY_BYTES ? key : shortenedCall(key)
   }
 
+  /** Lists the objects that are encoded while `work` runs. */
+  listObjects (work: () => void): ReadonlySet<object> {
+    const listed = this.#listed = new Set<object>()
+    try {
+      work()
+    } finally {
+      this.#listed = undefined
+    }
+    return listed
+  }
+
   #isSignal (value: unknown): boolean {
     if (!isSignal(value)) return false
     this.hasSeenSignal = true
@@ -96,6 +110,7 @@ export class KeyEncoder {
   }
 
   #object (value: object, depth: number): string {
+    this.#listed?.add(value)
     const kind = kindOf(value)
     if (kind === 'instance') return this.#instance(value, depth)
     if (kind === 'Date') return `Date(${(value as Date).toJSON() ?? 'invalid'})`
@@ -212,7 +227,7 @@ function decode (node: unknown): unknown {
 
 /** Whether some call can have this key. */
 export function isCallKey (key: string): boolean {
-  return decodeArguments(key.replace(STRING_OR_CLASS, '$1')) !== undefined
+  return decodeArguments(unscopedKey(key).replace(STRING_OR_CLASS, '$1')) !== undefined
 }
 
 /** @throws InvalidParametersError unless some call can have this key */

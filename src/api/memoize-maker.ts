@@ -1,110 +1,182 @@
-// Makes the maker of a memoized call, and decides whether it may use its caller's request; see call.ts.
+// Makes the maker of a memoized call: decides where the function runs, checks that the call's key and scope hold there,
+// and decides whether the function may use its caller's request; see call.ts.
 
+import { InvalidParametersError } from '@libp2p/interface'
 import { show } from '../base/errors.ts'
-import { resultOutside } from '../util/outside.ts'
-import { warnOnce } from '../util/warnings.ts'
-import { copyOf, isPlain } from './memoize-arguments.ts'
-import { CallSignals, signalsOf } from './memoize-signals.ts'
-import { ThisWatcher, receivesThis } from './memoize-this.ts'
+import { guardScopes } from '../base/scope.ts'
+import { outsideButTraced, resultOutside } from '../util/outside.ts'
+import { DOUBTS } from './memoize-doubts.ts'
+import { CallSignals } from './memoize-signals.ts'
+import { ArgumentSnapshot } from './memoize-snapshot.ts'
 import type { LoadContext } from '../base/types/group.ts'
+import type { GroupState } from '../group/group-state.ts'
 import type { MemoizedFunction } from '../group/settings.ts'
 import type { Maker } from '../group/turns/offer.ts'
+import type { Doubt } from '../group/uncached-calls.ts'
 import type { KeyOf } from './memoize-call-keys.ts'
+import type { KeyEncoder } from './memoize-key.ts'
 import type { Definition } from './memoize-run.ts'
 
 export interface MemoizedCall {
+  /** The key in the group, and the same without the value of the scope. */
   readonly key: string
-  /** The `this` of the call. */
+  readonly unscopedKey: string
+  readonly scopeValue: unknown
+  /** The `this` of the call, if the function mentions `this`. */
   readonly self: unknown
   readonly args: unknown[]
 }
 
+interface FunctionParts<V> {
+  readonly definition: Definition<V>
+  readonly group: GroupState<V>
+  readonly runner: MemoizedFunction<V>
+  readonly encoder: KeyEncoder
+  readonly keyOf: KeyOf
+}
+
 export class CallMakers<V> {
   readonly definition: Definition<V>
-  readonly #keyOf: KeyOf
-  readonly #runner: () => MemoizedFunction<V>
-  readonly #receivesThis: boolean
-  /** Absent if `key` or `context` says that calls on different objects may share their results. */
-  readonly #watcher: ThisWatcher | undefined
+  readonly #parts: FunctionParts<V>
   /** The first object that a call had as its `this`, until one has another. Then each may belong to a request. */
   #onlyThis: unknown
   #hasManyThis = false
 
-  /** @param runner - returns the function as it is when a run begins, since `replace` may have changed it */
-  constructor (definition: Definition<V>, keyOf: KeyOf, runner: () => MemoizedFunction<V>) {
-    const { name, fn, keys, context } = this.definition = definition
-    this.#receivesThis = receivesThis(fn)
-    if (this.#receivesThis && keys === 'arguments' && context === undefined) this.#watcher = new ThisWatcher(name, fn)
-    this.#keyOf = keyOf
-    this.#runner = runner
+  constructor (parts: FunctionParts<V>) {
+    this.definition = parts.definition
+    this.#parts = parts
   }
 
-  /** Call this for each call that has a `this`. @returns whether its result may be cached */
-  acceptsThis (self: unknown): boolean {
-    if (this.#watcher !== undefined) return !this.#watcher.forbidsCaching(self)
-    if (this.#receivesThis && self !== this.#onlyThis && self !== null) {
-      this.#hasManyThis ||= this.#onlyThis !== undefined
-      this.#onlyThis = this.#hasManyThis ? undefined : self
-    }
-    return true
+  /** Call this for each call on an object whose result may be cached. */
+  noteThis (self: unknown): void {
+    if (self === this.#onlyThis) return
+    this.#hasManyThis ||= this.#onlyThis !== undefined
+    this.#onlyThis = this.#hasManyThis ? undefined : self
   }
 
-  /** The maker of a call whose result may be cached. */
+  /** The maker of an uncached call that runs at once, with the caller's own arguments. */
+  direct (call: MemoizedCall): Maker<V> {
+    const { errors, tags } = this.definition
+    const argsOfCall = typeof tags === 'function' ? this.#takeSnapshot(call).args : call.args
+    return { errors, make: context => this.#runner.run(call.self, call.args, argsOfCall, context) }
+  }
+
+  /** The maker of a call that has missed. It has a doubt if the key or the scope would differ where it runs. */
   shared (call: MemoizedCall): Maker<V> | Promise<Maker<V>> {
-    const { keys, context } = this.definition
-    return keys === 'custom' && context === undefined ? this.#inferContext(call) : this.declared(call)
+    const { keys, context, scopeToEnter } = this.definition
+    const snapshot = this.#takeSnapshot(call)
+    const maker = this.#makerOf(call, snapshot)
+    if (scopeToEnter === undefined && (keys === 'arguments' || context === 'caller')) return maker
+    return this.#findDoubt(call, snapshot).then(doubt => {
+      if (doubt === undefined) return maker
+      this.#checkArguments(call, snapshot)
+      return { ...maker, doubt }
+    })
   }
 
-  /** The maker of a call, with the async context that the option `context` gives it. */
-  declared (call: MemoizedCall): Maker<V> {
-    return this.#makerOf({ ...call, args: copyOf(call.args) }, this.definition.context === 'caller')
+  /** The function as it is when a run begins, since `replace` may have changed it. */
+  get #runner (): MemoizedFunction<V> {
+    const { runner, group: { settings: { replace, memoized = runner } } } = this.#parts
+    return replace ? memoized : runner
   }
 
-  /** Gives the function its caller's context if `key` needs that. */
-  async #inferContext (call: MemoizedCall): Promise<Maker<V>> {
-    const args = copyOf(call.args)
-    // `key` may throw, as `storage.getStore().tenant` does without a store
-    const isSame = await resultOutside(() => this.#keyOf(call.args) === call.key || this.#keyOf(args) === call.key)
-      .catch(() => false)
-    if (!isSame) {
-      const subject = show(this.definition.name)
-      const message = `the \`key\` of ${subject} depends on the caller's async context, so the function runs in ` +
-        "that context, and sees an open transaction too. Set `context: 'caller'` to confirm that, or `context: 'none'`"
-      warnOnce('GROUPCACHE_CALLER_CONTEXT', message, subject)
+  #takeSnapshot ({ args }: MemoizedCall): ArgumentSnapshot {
+    const { encoder, keyOf } = this.#parts
+    return new ArgumentSnapshot(args, () => encoder.listObjects(() => keyOf(args)))
+  }
+
+  /** Goes where the function would run, and reads the scope and the key there. */
+  async #findDoubt (call: MemoizedCall, snapshot: ArgumentSnapshot): Promise<Doubt | undefined> {
+    const { keys, context, scope } = this.definition
+    const check = (): Doubt | 'same' => {
+      if (scope !== undefined && !Object.is(scope.getStore(), call.scopeValue)) return DOUBTS.scopeRun
+      return keys === 'arguments' || this.#hasSameKey(call, snapshot) ? 'same' : DOUBTS.key
     }
-    return this.#makerOf({ ...call, args }, !isSame)
+    const checkInScope = (): Doubt | 'same' => this.#enterScope(call, check)
+    const checking = context === 'caller' ? Promise.try(checkInScope) : resultOutside(checkInScope, outsideButTraced())
+    const outcome = await checking.catch(() => undefined)
+    return outcome === 'same' ? undefined : outcome === DOUBTS.key ? outcome : DOUBTS.scopeRun
   }
 
-  /** @param call - with a copy of the arguments, because the caller may change its own while the call waits */
-  #makerOf ({ key, self, args }: MemoizedCall, keepsContext: boolean): Maker<V> {
-    const { name, keys, errors, context: declared } = this.definition
-    const signals = new CallSignals(args)
-    const watcher = self === undefined || self === null ? undefined : this.#watcher
-    const makeWith = (args: unknown[], context: LoadContext<V>, unshare: () => void): Promise<V> => {
-      // instances are not copied, so the caller may have changed one while the call waited
-      if (keys === 'arguments' && this.#keyOf(args) !== key) unshare()
-      const run = (self: unknown): Promise<V> => this.#runner().run(self, args, context)
-      return watcher?.run(self, run, unshare) ?? run(self)
+  #enterScope<R> ({ scopeValue }: MemoizedCall, work: () => R): R {
+    const { scopeToEnter } = this.definition
+    return scopeToEnter === undefined ? work() : scopeToEnter.run(scopeValue, work) as R
+  }
+
+  /** The caller's own arguments count too, because `key` may look an object up by its identity. */
+  #hasSameKey ({ unscopedKey, args }: MemoizedCall, snapshot: ArgumentSnapshot): boolean {
+    return this.#tryKey(snapshot.args) === unscopedKey || this.#tryKey(args) === unscopedKey
+  }
+
+  /** `key` may throw, as `storage.getStore().tenant` does without a store. */
+  #tryKey (args: unknown[]): string | undefined {
+    try {
+      return this.#parts.keyOf(args)
+    } catch {
+      return undefined
     }
-    const through = keepsContext ? 'the async context' : this.#requestIn(self, signals.withoutAny())
+  }
+
+  /** Whether the key has changed, and reads an uncopied argument. Another key has only read the clock, for example. */
+  #hasArgumentChanged (call: MemoizedCall, snapshot: ArgumentSnapshot): boolean {
+    if (snapshot.uncopied.size === 0 || this.#hasSameKey(call, snapshot)) return false
+    const { proxy: unreadable, revoke } = Proxy.revocable({}, {})
+    revoke()
+    return this.#tryKey(snapshot.copy(object => snapshot.uncopied.has(object) ? unreadable : object)) === undefined
+  }
+
+  /** @throws InvalidParametersError */
+  #checkArguments (call: MemoizedCall, snapshot: ArgumentSnapshot, unshare?: () => void): void {
+    if (!this.#hasArgumentChanged(call, snapshot)) return
+    unshare?.()
+    throw new InvalidParametersError(
+      `arguments of ${show(this.definition.name)}: expected the same key when the function runs, got an argument ` +
+      'that cannot be copied, and has changed since the call. Pass plain data, or a new object to each call'
+    )
+  }
+
+  #makerOf (call: MemoizedCall, snapshot: ArgumentSnapshot): Maker<V> {
+    const { name, keys, errors, context: declared, scope, scopeToEnter } = this.definition
+    const signals = new CallSignals(snapshot)
+    const keepsContext = declared === 'caller'
+    const runHere = (args: unknown[], context: LoadContext<V>, unshare: () => void): Promise<V> => {
+      this.#checkArguments(call, snapshot, unshare)
+      const running = this.#runner.run(call.self, args, snapshot.args, context)
+      if (snapshot.uncopied.size === 0) return running
+      // the function may have read an argument after its change
+      return running.finally(() => { if (this.#hasArgumentChanged(call, snapshot)) unshare() })
+    }
+    const runShared: typeof runHere = (args, context, unshare) => {
+      const run = (): Promise<V> => {
+        if (keys === 'custom' && !this.#hasSameKey(call, snapshot)) {
+          this.#checkArguments(call, snapshot, unshare)
+          this.#parts.group.uncached.countCall(DOUBTS.key)
+          unshare()
+        }
+        return runHere(args, context, unshare)
+      }
+      return this.#enterScope(call, keepsContext && scopeToEnter === undefined ? run : guardScopes(run, scope))
+    }
+    const through = keepsContext ? 'the async context' : this.#requestIn(call, snapshot, signals)
     return {
       isCall: true,
-      inference: through === undefined || declared === 'caller' ? undefined : () => ({ subject: show(name), through }),
+      inference: through === undefined || keepsContext ? undefined : () => ({ subject: show(name), through }),
       keepsContext,
       errors,
-      make: (context, unshare) => signals.watch(args => makeWith(args, context, unshare), unshare),
+      make: (context, unshare) => signals.watch(args => runShared(args, context, unshare), unshare),
+      makeInRequest: (context, unshare) => signals.watch(args => runHere(args, context, unshare), unshare),
       makeInBackground: through === undefined
-        ? (context, unshare) => makeWith(signals.replacedWith(() => context.signal), context, unshare)
+        ? (context, unshare) => runShared(signals.replacedWith(() => context.signal), context, unshare)
         : undefined
     }
   }
 
-  /** Names what may hold the connection of a call's request, if anything. @param args - without their signals */
-  #requestIn (self: unknown, args: unknown[]): string | undefined {
+  /** Names what may hold the connection of a call's request, if anything. */
+  #requestIn ({ self }: MemoizedCall, snapshot: ArgumentSnapshot, signals: CallSignals): string | undefined {
     const { keys, context } = this.definition
     if (context === 'none') return undefined
     if (this.#hasManyThis && self !== undefined) return 'its `this`'
     // `key` may ignore a connection. The default key covers all data of its arguments, apart from their signals
-    return (keys === 'arguments' ? signalsOf(args).length > 0 : !isPlain(args)) ? 'an argument' : undefined
+    return (keys === 'arguments' ? signals.hasFixed : snapshot.mayHoldConnection) ? 'an argument' : undefined
   }
 }

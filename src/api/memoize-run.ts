@@ -4,13 +4,16 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { UnknownArgumentsError, show } from '../base/errors.ts'
+import { guardScopes } from '../base/scope.ts'
+import { unscopedKey } from '../base/scoped-keys.ts'
+import { copyData } from '../memory/codec/index.ts'
 import { onlyReturnsArray, sourceOf } from '../util/source-text.ts'
-import { copyOf } from './memoize-arguments.ts'
+import { DOUBTS } from './memoize-doubts.ts'
 import { decodeArguments } from './memoize-key.ts'
-import { runWithoutThis } from './memoize-this.ts'
 import type { LoadContext } from '../base/types/group.ts'
-import type { MemoizeOptions } from '../base/types/memoize.ts'
+import type { MemoizeOptions, MemoizeScope } from '../base/types/memoize.ts'
 import type { MemoizedFunction } from '../group/settings.ts'
+import type { Doubt } from '../group/uncached-calls.ts'
 
 /** A function and the checked options that concern its calls. */
 export interface Definition<V> {
@@ -20,15 +23,21 @@ export interface Definition<V> {
   readonly tags: NonNullable<MemoizeOptions<unknown[], V>['tags']>
   readonly ttl: MemoizeOptions<unknown[], V>['ttl']
   readonly errors: 'original' | 'wrapped'
+  /** The function's own option. That of the cache says nothing about `this` or arguments. */
   readonly context: 'caller' | 'none' | undefined
+  /** The scope whose value is part of each key. */
+  readonly scope: MemoizeScope | undefined
+  /** The scope whose `run` the function runs in, unless the result is for its caller alone. */
+  readonly scopeToEnter: MemoizeScope | undefined
+  readonly mentionsThis: boolean
 }
 
-export function runnerOf<V> (definition: Definition<V>): MemoizedFunction<V> {
+export function runnerOf<V> (definition: Definition<V>, onUncached: (doubt: Doubt) => void): MemoizedFunction<V> {
   const { name, fn, keys, tags, ttl } = definition
 
-  async function run (self: unknown, args: unknown[], { setTags, setTtl }: LoadContext<V>): Promise<V> {
-    // the function may change its arguments, and `tags` and `ttl` need those of the call
-    const value = await fn.apply(self, copyOf(args))
+  async function run (self: unknown, given: unknown[], args: unknown[], context: LoadContext<V>): Promise<V> {
+    const { setTags, setTtl } = context
+    const value = await fn.apply(self, given)
     const tagsOfCall = typeof tags === 'function' ? tags(value, ...args) : tags
     try {
       setTags(tagsOfCall)
@@ -52,12 +61,19 @@ export function runnerOf<V> (definition: Definition<V>): MemoizedFunction<V> {
     run,
     async runByKey (key, context, unshare) {
       // a get by key lacks the context of a call
-      const args = keys === 'arguments' && definition.context !== 'caller' ? decodeArguments(key) : undefined
+      const needsCall = keys === 'custom' || definition.context === 'caller' || definition.scope !== undefined
+      const args = needsCall ? undefined : decodeArguments(key)
       if (args === undefined) throw new UnknownArgumentsError()
-      return runWithoutThis(fn, self => run(self, args, context), () => {
-        context.setTtl(0)
-        unshare()
+      const runAlone = guardScopes(() => run(undefined, copyData(args), args, context))
+      if (!definition.mentionsThis) return runAlone()
+      onUncached(DOUBTS.this)
+      unshare()
+      const value = await runAlone().catch((err: unknown) => {
+        // the lack of a `this` says nothing about the database
+        throw err instanceof TypeError && err.cause === undefined ? new UnknownArgumentsError() : err
       })
+      context.setTtl(0)
+      return value
     },
     knownTags: key => typeof tags !== 'function' ? tags : keys === 'arguments' ? tagsWithoutResult(tags, key) : []
   }
@@ -69,7 +85,8 @@ export function runnerOf<V> (definition: Definition<V>): MemoizedFunction<V> {
  */
 function tagsWithoutResult (tags: (value: never, ...args: unknown[]) => unknown, key: string): readonly string[] {
   try {
-    return onlyReturnsArray(sourceOf(tags)) ? tags(undefined as never, ...decodeArguments(key) ?? []) as string[] : []
+    const args = decodeArguments(unscopedKey(key)) ?? []
+    return onlyReturnsArray(sourceOf(tags)) ? tags(undefined as never, ...args) as string[] : []
   } catch {
     return []
   }

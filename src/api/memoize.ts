@@ -1,22 +1,29 @@
-// Turns a function into a group whose keys identify its calls. The caller runs the function, when it has the turn.
+// Turns a function into a group whose keys identify its calls. The caller runs the function, when it has the turn. If
+// the cache cannot vouch for a call, the caller gets exactly what the function gives, and nothing is stored.
 
 import { contextOption } from '../base/context-option.ts'
-import { functionOption, oneOf, optionsObject, refuse, tagsOption } from '../base/validation.ts'
+import { show } from '../base/errors.ts'
+import { readScope, scopeOption } from '../base/scope.ts'
+import { isScopeValue, scopedKey } from '../base/scoped-keys.ts'
+import { functionOption, isValidKey, oneOf, optionsObject, refuse, refuseKey, tagsOption } from '../base/validation.ts'
 import { GROUP_OPTIONS } from '../group/settings.ts'
+import { isInApplicationContext } from '../util/async-stores.ts'
 import { GroupHandle } from './group-handle.ts'
 import { customKeys, encodedKeys } from './memoize-call-keys.ts'
+import { DOUBTS, doubtOfArgument } from './memoize-doubts.ts'
 import { callAfterWrite, callInWrite } from './memoize-in-write.ts'
 import { KeyEncoder } from './memoize-key.ts'
 import { CallMakers } from './memoize-maker.ts'
 import { runnerOf, type Definition } from './memoize-run.ts'
 import { signalOf } from './memoize-signals.ts'
-import { getUnshared, runUncached } from './uncached.ts'
+import { mentionsThis } from './memoize-this.ts'
+import { runUncached } from './uncached.ts'
 import type { GroupOptions, LoadContext } from '../base/types/group.ts'
 import type { MemoizeOptions, Memoized } from '../base/types/memoize.ts'
 import type { Doubt } from '../group/uncached-calls.ts'
 import type { GroupRegistry } from './group-registry.ts'
 
-const OPTIONS = ['key', 'tags', 'errors', 'context', ...GROUP_OPTIONS.filter(name => name !== 'privateKeys')] as
+const OPTIONS = ['key', 'tags', 'errors', 'context', 'scope', ...GROUP_OPTIONS.filter(name => name !== 'privateKeys')] as
   Array<keyof MemoizeOptions<unknown[], unknown>>
 
 /** See Groupcache.memoize. */
@@ -27,13 +34,17 @@ export function memoize<V> (
   options: MemoizeOptions<unknown[], V> = {}
 ): Memoized<unknown[], V> {
   functionOption('fn', fn)
-  const { tags, ttl, key: customKey, errors, context, inheritTags = true, ...rest } =
+  const { tags, ttl, key: customKey, errors, context, scope: ownScope, inheritTags = true, ...rest } =
     optionsObject('options', options, OPTIONS)
   for (const loader of ['load', 'loadMany'] as const) {
     if ((rest as GroupOptions<V>)[loader] !== undefined) {
       refuse('options', 'no loader, because the memoized function is the loader', loader)
     }
   }
+  const ofCache = registry.contextSettings
+  const declaredScope = scopeOption(ownScope) ?? ofCache.scope
+  const scope = declaredScope || undefined
+  const isContextDeclared = (context ?? declaredScope ?? ofCache.context) !== undefined
   const definition: Definition<V> = {
     name,
     fn,
@@ -41,11 +52,15 @@ export function memoize<V> (
     tags: typeof tags === 'function' ? tags : tagsOption('tags', tags),
     ttl,
     errors: oneOf('errors', errors, ['original', 'wrapped'], 'original'),
-    context: contextOption(context)
+    context: contextOption(context),
+    scope,
+    // in its caller's context, a function is in its own scope already, and a shared one has to leave the cache's
+    scopeToEnter: context !== 'caller' ? scope : (ownScope === false && ofCache.scope) || undefined,
+    mentionsThis: mentionsThis(fn)
   }
   const encoder = new KeyEncoder(name)
   const keyOf = customKey === undefined ? encodedKeys(name, encoder) : customKeys(name, encoder, customKey)
-  const runner = runnerOf(definition)
+  const runner = runnerOf(definition, doubt => { state.uncached.countCall(doubt) })
   const group = registry.open<V>(name, {
     ...rest,
     inheritTags,
@@ -54,23 +69,34 @@ export function memoize<V> (
   }, runner)
   const state = GroupHandle.stateOf(group)
   if (typeof definition.tags === 'function' || definition.tags.length > 0) state.reads.noteTags()
-  const makers = new CallMakers(definition, keyOf, () => {
-    const { replace, memoized = runner } = state.settings
-    return replace ? memoized : runner
-  })
+  const makers = new CallMakers({ definition, group: state, runner, encoder, keyOf })
+
+  /** @returns undefined if the value cannot be part of a key */
+  function keyInScope (value: unknown, unscopedKey: string): string | undefined {
+    if (scope === undefined) return unscopedKey
+    const key = isScopeValue(value) ? scopedKey(value, unscopedKey) : undefined
+    return key !== undefined && isValidKey(key) ? key : undefined
+  }
+
+  /** Call this right after `keyOf`. */
+  function findDoubt (self: unknown): Doubt | undefined {
+    if (encoder.ambiguousClass !== undefined) return doubtOfArgument(encoder.ambiguousClass)
+    if (self !== undefined && customKey === undefined && context === undefined) return DOUBTS.this
+    return !isContextDeclared && isInApplicationContext() ? DOUBTS.context : undefined
+  }
 
   // not an async function, which would add two promises to each hit
   function memoized (this: unknown, ...args: unknown[]): Promise<V> {
     try {
-      const call = { key: keyOf(args), self: this, args }
+      const scopeValue = scope && readScope(scope, name)
+      const self = definition.mentionsThis ? this ?? undefined : undefined
+      const unscopedKey = keyOf(args)
+      const key = keyInScope(scopeValue, unscopedKey)
+      const doubt = key === undefined ? DOUBTS.scopeValue : findDoubt(self)
+      const call = { key: key ?? unscopedKey, unscopedKey, scopeValue, self, args }
       const signal = encoder.hasSeenSignal || customKey !== undefined ? signalOf(args) : undefined
-      const { ambiguousClass } = encoder
-      if (ambiguousClass !== undefined) {
-        return runUncached(state, call.key, makers.declared(call), doubtOfArgument(ambiguousClass), { signal })
-      }
-      if (this !== undefined && !makers.acceptsThis(this)) {
-        return getUnshared(state, call.key, makers.declared(call), 'none', { signal })
-      }
+      if (doubt !== undefined) return runUncached(state, call.key, makers.direct(call), doubt, { signal })
+      if (self !== undefined) makers.noteThis(self)
       if (group.isInWrite) return (group.isAfterWrite ? callAfterWrite : callInWrite)(group, makers, call, signal)
       return GroupHandle.getOrMake(group, call.key, signal, () => makers.shared(call))
     } catch (err) {
@@ -81,14 +107,11 @@ export function memoize<V> (
 
   return Object.assign(memoized, {
     group,
-    key: (...args) => keyOf(args),
+    key: (...args) => {
+      const value = scope?.getStore()
+      return keyInScope(value, keyOf(args)) ?? refuseKey(`scope of ${show(name)}`, 'a short primitive', value)
+    },
     remove: async (...args) => GroupHandle.removeCall(group, keyOf(args)),
     clear: options => group.clear(options)
   } satisfies Pick<Memoized<unknown[], V>, keyof Memoized<unknown[], V>>)
-}
-
-function doubtOfArgument (className: string): Doubt {
-  const advice = `for an instance of ${className}, whose toJSON() may leave out what the result depends on. Pass an ` +
-    'id or plain data, or set the option `key`'
-  return { reason: 'argument', advice }
 }

@@ -10,6 +10,7 @@ import { automatic, host, mdns } from '../discovery/mdns.ts'
 import { pull } from '../discovery/pull.ts'
 import { MAX_WEIGHT, MIN_WEIGHT, isWeight } from '../membership/member-record.ts'
 import { TIMINGS } from '../membership/timings.ts'
+import { scopeOption } from '../base/scope.ts'
 import {
   booleanOption,
   durationOption,
@@ -42,6 +43,10 @@ const OPTIONS = {
   release: value => value === undefined
     ? versionOption('GROUPCACHE_RELEASE', process.env.GROUPCACHE_RELEASE || undefined)
     : versionOption('release', value),
+  context: value => value === undefined
+    ? undefined
+    : value === 'none' ? value : refuse('context', '"none", because only a function can have "caller"', value),
+  scope: scopeOption,
   store: value => booleanOption('store', value, false),
   discovery: discoveryOption,
   membership: membershipOption,

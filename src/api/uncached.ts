@@ -87,8 +87,9 @@ export function getUnshared<V> (
   wait: WaitOptions | undefined, onMake?: () => void
 ): Promise<V> {
   const caller = new MakerCaller()
+  const { makeInRequest = maker.make } = maker
   // the maker's nested calls may be stored, and must know when they are late
-  const make: Maker<V>['make'] = (context, unshare) => caller.run(() => maker.make(context, unshare))
+  const make: Maker<V>['make'] = (context, unshare) => caller.run(() => makeInRequest(context, unshare))
   async function get (): Promise<V> {
     group.checkOpen()
     const dependencies = currentDependencies()

@@ -4,6 +4,7 @@
 // The aliases follow from the text of a key, whose format api/memoize-key.ts describes, so any member can compute them.
 
 import { digestOf, shortened } from './long-keys.ts'
+import { unscopedKey } from './scoped-keys.ts'
 
 /** A property name with its colon, a string, the label of a class, punctuation, or any other scalar. */
 const TOKEN = /"(?:[^"\\]|\\.)*":?|<[^>]*>|[[\]{},]|[^,[\]{}"<]+|[^]/g
@@ -105,6 +106,8 @@ function endsAsInMap (args: readonly KeyPart[]): boolean {
 
 /** The other keys whose removal also removes the result with this key. The canonical one comes first. */
 export function aliasesOf (key: string): string[] {
+  const unscoped = unscopedKey(key)
+  if (unscoped !== key) return [...aliasesOf(unscoped), unscoped]
   if (!MAY_VARY.test(key)) return []
   return [...new Set([canonicalSpelling(key), sortedSpelling(key)])].filter(alias => alias !== key)
 }

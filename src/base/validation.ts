@@ -48,7 +48,7 @@ export function checkKey (key: unknown): asserts key is string {
 
 /** Whether {@link checkKey} accepts a string. */
 export function isValidKey (key: string): boolean {
-  return key.isWellFormed() && Buffer.byteLength(key) <= MAX_KEY_BYTES
+  return key.isWellFormed() && (key.length * 3 <= MAX_KEY_BYTES || Buffer.byteLength(key) <= MAX_KEY_BYTES)
 }
 
 function checkUnusualKey (key: unknown): void {
@@ -231,9 +231,9 @@ export function methodOption<T extends object, N extends keyof T & string> (
   holder: T,
   name: N,
   what: string = name
-): T[N] {
+): NonNullable<T[N]> {
   const method = functionOption(what, holder[name]) as (this: T, ...args: never[]) => unknown
-  return method.bind(holder) as T[N]
+  return method.bind(holder) as NonNullable<T[N]>
 }
 
 export function oneOf<T extends string> (what: string, value: unknown, choices: readonly T[], fallback: T): T {

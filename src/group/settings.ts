@@ -20,6 +20,7 @@ import {
   optionsObject, refuse, sizeOption, versionOption
 } from '../base/validation.ts'
 import { messageOf } from '../base/errors.ts'
+import { guardScopes } from '../base/scope.ts'
 import { deduplicated, warn } from '../util/warnings.ts'
 import type { Clone } from '../memory/decoded-value.ts'
 import type { Codec, GroupOptions, HotOptions, LoadContext, StaleFor } from '../base/types/group.ts'
@@ -30,7 +31,8 @@ export interface MemoizedFunction<V> {
   readonly source: (...args: never[]) => unknown
   /** Whether its keys are its encoded arguments, or come from the option `key`. */
   readonly keys: 'arguments' | 'custom'
-  run (self: unknown, args: unknown[], context: LoadContext<V>): Promise<V>
+  /** @param given - the function may change these @param args - those of the call, for `tags` and `ttl` */
+  run (self: unknown, given: unknown[], args: unknown[], context: LoadContext<V>): Promise<V>
   /** Runs the function for a get by key. @param unshare - called if the outcome is for that get alone */
   runByKey (key: string, context: LoadContext<V>, unshare: () => void): Promise<V>
   /** The tags of a key's result, as far as they do not depend on the result. */
@@ -107,10 +109,10 @@ export function groupSettings<V> (options: GroupOptions<V>): GroupSettings<V> {
   const classes = classesOption(known.classes)
   const hasLoader = known.load !== undefined || known.loadMany !== undefined
   return {
-    load: known.load === undefined ? undefined : methodOption(known, 'load'),
+    load: known.load === undefined ? undefined : guardScopes(methodOption(known, 'load')),
     // oxlint-disable-next-line typescript/unbound-method -- see above
     source: known.load ?? known.loadMany,
-    loadMany: known.loadMany === undefined ? undefined : methodOption(known, 'loadMany'),
+    loadMany: known.loadMany === undefined ? undefined : guardScopes(methodOption(known, 'loadMany')),
     loadAt: oneOf('loadAt', known.loadAt, ['owner', 'caller'], 'owner'),
     maxBatch: numberOption('maxBatch', known.maxBatch, { fallback: DEFAULT_MAX_BATCH, min: 1, integer: true }),
     maxBytes: sizeOption('maxBytes', known.maxBytes, { fallback: DEFAULT_MAX_BYTES, min: 1024 }),

@@ -17,7 +17,7 @@ class Service {
 
 describe('a get by key', () => {
   useVirtualTime()
-  const outcomes = { direct: 'LoadError', caught: 'LoadError', hidden: 'guest', optional: 'guest', tested: 'guest' }
+  const outcomes = { direct: 'LoadError', caught: 'guest', hidden: 'guest', optional: 'guest', tested: 'guest' }
 
   for (const [method, outcome] of Object.entries(outcomes)) {
     it(`gives no call a result that its missing \`this\` has caused (${method})`, async () => {
@@ -45,11 +45,11 @@ describe('a get by key', () => {
     expect([await price.group.get('1'), await price.call({}, 2), await price.group.get('3')]).to.eql([10, 20, 30])
   })
 
-  it('caches the result of a function that does not use the `this` of its call', async () => {
+  it('caches the result of a function that cannot use the `this` of its call', async () => {
     const cache = (await sharedCluster('a', 'b')).member('a')
     const holder = { role: 'admin' as string | undefined, arrow () { return () => this.role?.trim() } }
     const plain = (): string => 'admin'
-    const functions = [holder.arrow(), plain.bind(holder), function (this: unknown) { return plain.call(this) }]
+    const functions = [holder.arrow(), plain.bind(holder), function () { return plain() }]
     for (const [i, fn] of functions.entries()) {
       const { group } = cache.memoize(`role ${i}`, fn)
       expect([await group.get('1'), await group.has('1')]).to.deep.equal(['admin', true])

@@ -190,7 +190,7 @@ describe('a write scope', () => {
           expect(await role.call({ row: 'committed' }, id)).to.equal('committed')
         }
       })
-      expect(warnings.map(text => /`this`.*uncached.*'none'/.test(text))).to.deep.equal([true])
+      expect(warnings.map(text => /uncached.*`this`.*'none'/.test(text))).to.deep.equal([true])
     }
   })
 

@@ -253,6 +253,8 @@ export class VirtualCluster<Name extends string> {
   async add (name: Name, options: MemberOptions = {}, seeds?: readonly Name[]): Promise<void> {
     this.#checkUnshared()
     const { metrics, listen, ...init } = {
+      // many tests keep a transaction or a request in an AsyncLocalStorage
+      context: 'none' as const,
       ...(typeof this.#options === 'function' ? this.#options(name) : this.#options),
       ...options
     }

@@ -21,7 +21,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import type {
   Duration, Group, GroupOptions, GroupStats, OptionsWithAbsent, SignalOptions, Size, Member
 } from './group.ts'
-import type { MemoizeOptions, Memoized } from './memoize.ts'
+import type { MemoizeOptions, Memoized, MemoizeScope } from './memoize.ts'
 
 /** What the service needs of the libp2p node it runs in. */
 export interface GroupcacheComponents {
@@ -301,6 +301,30 @@ export interface GroupcacheInit {
    * await createGroupcache({ release: process.env.GIT_COMMIT })
    */
   release?: string | number | undefined
+  /**
+   * Says that no memoized function depends on the async context, which may hold a request id, for example. Calls inside
+   * a context are then cached, and their function runs outside it. Unlike {@link MemoizeOptions.context}, this says
+   * nothing about `this` or arguments.
+   *
+   * @default a call inside an async context of the application runs uncached, unless there is a {@link scope}
+   * @see docs/tenants-and-transactions.md
+   * @example
+   * await createGroupcache({ context: 'none' })
+   */
+  context?: 'none' | undefined
+  /**
+   * Keeps the results of memoized functions apart by a value in the async context, such as the tenant. It is the
+   * {@link MemoizeOptions.scope} of each function that has none.
+   *
+   * @default none
+   * @see docs/tenants-and-transactions.md
+   * @example
+   * import { AsyncLocalStorage } from 'node:async_hooks'
+   *
+   * const tenant = new AsyncLocalStorage<string>()
+   * await createGroupcache({ scope: tenant })
+   */
+  scope?: MemoizeScope | false | undefined
   /**
    * The number of members that this one must reach to use the cache, which keeps writes reliable in a network
    * partition. Members of weight above 0 count, including this one. While it reaches fewer, it serves and stores

@@ -3,6 +3,28 @@
 import type { Duration, Group, GroupOptions, SignalOptions } from './group.ts'
 
 /**
+ * Reads and restores the part of the async context that results depend on, such as the tenant. An AsyncLocalStorage
+ * is one.
+ */
+export interface MemoizeScope {
+  /**
+   * Returns the current value: a string, a number or another primitive. With an object, calls run uncached.
+   * @example
+   * declare const scope: import('groupcache').MemoizeScope
+   * const tenant = scope.getStore()
+   */
+  getStore (): unknown
+  /**
+   * Calls `work` in a context in which `getStore` returns `value`, and returns its result.
+   * @example
+   * declare const scope: import('groupcache').MemoizeScope
+   * await scope.run('acme', () => db.findUser('ada'))
+   */
+  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- whatever type the application's storage has
+  run (value: any, work: () => any): unknown
+}
+
+/**
  * The third argument of {@link Groupcache.memoize}: the options of a group without those of its loader, and a few more.
  */
 export interface MemoizeOptions<Args extends unknown[], V>
@@ -40,27 +62,39 @@ export interface MemoizeOptions<Args extends unknown[], V>
    */
   errors?: 'original' | 'wrapped' | undefined
   /**
-   * The async context in which the function runs.
+   * What the function needs of its caller's request.
    *
-   * - `'caller'`: it sees the context of the call that misses, so `key` must contain whatever the result takes from
-   *   there. It runs only while that call waits, also to reload a stale value.
-   * - `'none'`: it sees no context, such as an open transaction. This also declares that neither `this` nor an argument
-   *   holds a connection or transaction. The function then always reloads in the background, and its late result is
-   *   kept. In `cache.write` it is cached, unless it has tags.
+   * - `'none'`: nothing but its {@link scope}. Neither the async context, `this` nor an argument holds a connection or
+   *   transaction that it uses. It runs outside the context, reloads in the background, and its late result is kept.
+   * - `'caller'`: it runs in the context of the call that misses, so `scope` or `key` must cover whatever the result
+   *   takes from there. It runs only while that call waits, also to reload a stale value.
    *
    * Either value, like `key`, lets calls on different objects share a result that was made from `this`.
    *
-   * @default no context; but `'caller'`, with a warning, for a call whose `key` depends on the context. With `key`,
-   * a call whose `this` or arguments may hold a connection runs only while its caller waits, and warns if that has an
-   * effect
+   * @default it runs outside the context. A call inside an async context of the application runs there, uncached,
+   * unless there is a `scope`, or the cache has `context`
+   * @see docs/tenants-and-transactions.md
+   * @example
+   * cache.memoize('user', (id: string) => db.findUser(id), { context: 'none' })
+   */
+  context?: 'caller' | 'none' | undefined
+  /**
+   * Keeps results apart by a value in the async context, such as the tenant. The value is part of each key, but of no
+   * tag, and the function and its `tags` run inside `scope.run`. A removal of a call reaches all scopes.
+   *
+   * With `false`, all scopes share the function, which runs outside any of them.
+   *
+   * @default the `scope` of the cache
    * @see docs/tenants-and-transactions.md
    * @example
    * import { AsyncLocalStorage } from 'node:async_hooks'
    *
-   * const tenant = new AsyncLocalStorage<string>()
-   * cache.memoize('user', (id: string) => db.findUser(id), { context: 'caller', key: id => [tenant.getStore(), id] })
+   * const request = new AsyncLocalStorage<{ tenant: string }>()
+   * cache.memoize('user', (id: string) => db.findUser(id), {
+   *   scope: { getStore: () => request.getStore()?.tenant, run: (tenant, work) => request.run({ tenant }, work) }
+   * })
    */
-  context?: 'caller' | 'none' | undefined
+  scope?: MemoizeScope | false | undefined
   /**
    * Tags for `removeByTag`: the same for all results, or computed from each result and its arguments.
    * @default only the tags that it inherits; see {@link GroupOptions.inheritTags}
@@ -82,7 +116,7 @@ export interface Memoized<Args extends unknown[], V> {
   (...args: Args): Promise<V>
   /**
    * Removes the result for these arguments from every member, as {@link Group.remove} does. That includes the results
-   * of their other spellings, such as `'7'` for `7`, or another order of properties.
+   * of their other spellings, such as `'7'` for `7`, or another order of properties, and those of all scopes.
    * @throws as {@link Group.remove}
    * @example
    * await quote.remove(7, 3, 'USD')
@@ -96,7 +130,7 @@ export interface Memoized<Args extends unknown[], V> {
    */
   readonly clear: (options?: SignalOptions) => Promise<void>
   /**
-   * Returns the key of these arguments in {@link group}.
+   * Returns the key of these arguments in {@link group}, in the current scope if the function has one.
    * @throws InvalidParametersError for an argument that cannot be part of a key
    * @example
    * quote.key(7, 3, 'USD') // 7,3,"USD"

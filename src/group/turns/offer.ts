@@ -5,6 +5,7 @@ import type { Inference } from '../../base/context-option.ts'
 import type { LoadContext } from '../../base/types/group.ts'
 import type { Turn } from '../../rpc/turns.ts'
 import type { Purpose } from '../../rpc/wire/ask.ts'
+import type { Doubt } from '../uncached-calls.ts'
 import type { Gathering } from './gathering.ts'
 
 /** A caller's way to make a missing value. Its ttl and tags apply unless `make` sets others. */
@@ -15,6 +16,10 @@ export interface Maker<V> {
   make (this: void, context: LoadContext<V>, unshare: () => void): V | Promise<V>
   /** As `make`, without anything of the caller's request. Absent if `make` may use that; see api/call.ts. */
   readonly makeInBackground?: Maker<V>['make'] | undefined
+  /** As `make`, for a run in the caller's context whose result is not stored. @default make */
+  readonly makeInRequest?: Maker<V>['make']
+  /** Why the caller has to run the maker uncached, if it has to. */
+  readonly doubt?: Doubt
   /** Present if the cache has inferred that `make` may use its caller's request. */
   readonly inference?: (() => Inference) | undefined
   /** `make` sees its caller's async context. */

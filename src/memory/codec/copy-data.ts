@@ -7,14 +7,14 @@ import { copyTemporal } from './temporal.ts'
 /** Returns what takes the place of an object that is not built-in data. @param copy - copies a part of the object */
 export type CopyOther = (object: object, copy: (part: unknown) => unknown) => unknown
 
-/** Functions and symbols stay the same. So do objects that are not built-in data, unless `copyOther` replaces them. */
+/** Functions and symbols stay the same. So do objects with a function or of other types, unless `copyOther` says. */
 export function copyData<T> (value: T, copyOther: CopyOther = object => object): T {
   const copies = new Map<unknown, unknown>()
   function copy (original: unknown): unknown {
     if (typeof original !== 'object' || original === null) return original
     if (copies.has(original)) return copies.get(original)
     const type = builtInTypeOf(original)
-    if (type === undefined) {
+    if (type === undefined || (type === 'Object' && Object.values(original).some(part => typeof part === 'function'))) {
       // a cycle through such an object leads back to the original
       copies.set(original, original)
       const replacement = copyOther(original, copy)

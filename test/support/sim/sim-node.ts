@@ -227,7 +227,7 @@ export class SimNode implements Host {
     options: MemoizeOptions<unknown[], V>
   ): (arg: A) => Promise<V> {
     const open = (...args: Parameters<Member['addGroup']>): unknown => this.addCacheGroup(...args).group
-    return memoize({ open } as never, name, arg => fn(arg as A), { errors: 'wrapped', ...options })
+    return memoize({ open, contextSettings: {} } as never, name, arg => fn(arg as A), { errors: 'wrapped', ...options })
   }
 
   /** It runs, and takes part. */

@@ -1,0 +1,57 @@
+// The arguments of a memoized call as they were at the call. The function runs later, and its caller may change them
+// meanwhile, as a loop does that sets the page of one URL.
+
+import { isProxy } from 'node:util/types'
+import { isSignal } from '../base/validation.ts'
+import { copyData, isBuiltInData } from '../memory/codec/index.ts'
+import { dataOf, kindOf } from './memoize-arguments.ts'
+
+export class ArgumentSnapshot {
+  /** Nobody may change these; see {@link copy}. */
+  readonly args: unknown[]
+  /** The objects in the arguments that are still the caller's own, such as connections, apart from signals. */
+  readonly uncopied = new Set<object>()
+  readonly signals = new Set<AbortSignal>()
+
+  /** @param objectsInKey - lists the objects that the key of the call has encoded */
+  constructor (args: unknown[], objectsInKey: () => ReadonlySet<object>) {
+    let inKey: ReadonlySet<object> | undefined
+    this.args = args.some(isObject)
+      ? copyData(args, (object, copy) => {
+        if (isSignal(object)) this.signals.add(object)
+        else if ((inKey ??= objectsInKey()).has(object) && isCopiable(object)) return copyFields(object, copy)
+        else this.uncopied.add(object)
+        return object
+      })
+      : args
+  }
+
+  /** Whether the arguments may hold a connection or a transaction. */
+  get mayHoldConnection (): boolean {
+    return this.uncopied.size > 0 || !isBuiltInData(copyData(this.args, () => undefined))
+  }
+
+  /** Returns arguments that the function may change. @param replace - gets each signal and each uncopied object */
+  copy (replace: (object: object) => unknown = object => object): unknown[] {
+    if (!this.args.some(isObject)) return this.args
+    return copyData(this.args, (object, copy) =>
+      this.uncopied.has(object) || this.signals.has(object as AbortSignal) ? replace(object) : copyFields(object, copy))
+  }
+}
+
+function isObject (value: unknown): boolean {
+  return typeof value === 'object' && value !== null
+}
+
+/** Whether an object consists of its fields. A frozen one, such as the constant of an enum, keeps its identity. */
+function isCopiable (object: object): boolean {
+  if (kindOf(object) !== 'instance') return true
+  return !isProxy(object) && !Object.isFrozen(object) && dataOf(object) === object &&
+    !Object.values(object).some(field => typeof field === 'function')
+}
+
+function copyFields (object: object, copy: (part: unknown) => unknown): object {
+  const fields = (Array.isArray(object) ? Object.assign([], object) : { ...object }) as Record<PropertyKey, unknown>
+  for (const name of Reflect.ownKeys(fields)) fields[name] = copy(fields[name])
+  return Object.setPrototypeOf(fields, Object.getPrototypeOf(object) as object | null) as object
+}

@@ -1,0 +1,106 @@
+// All that the cache knows about where Node.js and other packages keep async contexts. Node.js has no public way to
+// list the stores of a context, or to leave all of them. test/package/frameworks/agents.spec.ts runs the real packages.
+
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
+
+type Resource = AsyncResource & Record<symbol, unknown>
+/** How Node.js keeps the stores of an async context. */
+type ContextFrame = Map<AsyncLocalStorage<unknown>, unknown>
+
+/** A namespace of cls-hooked. */
+interface Namespace {
+  readonly active: object | null
+  enter (context: object): void
+  exit (context: object): void
+}
+
+/** The context manager that all copies of OpenTelemetry's API in a process share. */
+interface TraceContexts { active: () => unknown, with: <R>(context: unknown, work: () => R) => R }
+
+/** Marks the storages of this package, in each of its copies in a process. */
+const IS_OWN = Symbol.for('groupcache.storage')
+const TELEMETRY = Symbol.for('opentelemetry.js.api.1')
+
+/** A storage whose stores do not count as a context of the application. */
+export class OwnStorage<T> extends AsyncLocalStorage<T> {
+  readonly [IS_OWN] = true
+}
+
+/** A context without any store. */
+export const nowhere = new AsyncResource('groupcache') as Resource
+const storeSymbols = Object.getOwnPropertySymbols(nowhere).filter(({ description = '' }) =>
+  ['kResourceStore', 'kAsyncLocalStorageContext', 'context_frame'].includes(description))
+// if this module is loaded during a request, the resource inherits that request's stores
+for (const symbol of storeSymbols) nowhere[symbol] = undefined
+
+const FRAME = storeSymbols.find(({ description }) => description === 'context_frame')
+
+function currentFrame (): ContextFrame | undefined {
+  return FRAME && (new AsyncResource('groupcache') as Resource)[FRAME] as ContextFrame | undefined
+}
+
+/** A self-test, which fails on Bun and Deno, and with `--no-async-context-frame`. */
+export const canSeeStores = nowhere.runInAsyncScope(() => {
+  const probe = new OwnStorage<boolean>()
+  const isSeen = probe.run(true, () => currentFrame()?.get?.(probe) === true)
+  probe.disable()
+  return isSeen
+})
+
+/** The namespaces of cls-hooked, once that has been loaded. A destroyed one is null. */
+export function clsNamespaces (): Namespace[] {
+  const { namespaces } = process as { namespaces?: Record<string, Namespace | null> }
+  return namespaces === undefined ? [] : Object.values(namespaces).filter(namespace => namespace !== null)
+}
+
+export function traceContexts (): TraceContexts | undefined {
+  return (globalThis as { [TELEMETRY]?: { context?: TraceContexts } })[TELEMETRY]?.context
+}
+
+/** What each storage gives outside any context. */
+const defaults = new WeakMap<AsyncLocalStorage<unknown>, unknown>()
+
+function readDefault (storage: AsyncLocalStorage<unknown>): unknown {
+  return nowhere.runInAsyncScope(() => AsyncLocalStorage.prototype.getStore.call(storage))
+}
+
+/** Whether the current call may see something of the application that it would not see outside any context. */
+export function isInApplicationContext (): boolean {
+  if (!canSeeStores) return true
+  const frame = currentFrame()
+  if (frame !== undefined) {
+    // the frame's own iterator is several times slower
+    for (const [storage, store] of Map.prototype.entries.call(frame) as MapIterator<[AsyncLocalStorage<unknown>, unknown]>) {
+      if (IS_OWN in storage || Object.is(store, defaults.getOrInsertComputed(storage, readDefault))) continue
+      if (!isOfAgent(storage, store)) return true
+    }
+  }
+  return clsNamespaces().some(({ active }) => hasFields(active, '_ns_name', 'id'))
+}
+
+function hasFields (value: unknown, ...names: string[]): boolean {
+  return typeof value === 'object' && value !== null && names.every(name => name in value)
+}
+
+/** Whether a store belongs to a tracer or a test runner. One field would prove nothing: a request may have any. */
+function isOfAgent (storage: object, store: unknown): boolean {
+  const hasDatadog = '_ddtrace' in globalThis
+  if (hasDatadog && storage.constructor.name === 'DatadogStorage' && 'getHandle' in storage) return true
+  if (typeof store !== 'object' || store === null) return false
+  const { scope, isolationScope, test, hook } = store as Record<string, unknown>
+  return store === traceContexts()?.active() ||
+    // Sentry
+    (hasFields(scope, '_breadcrumbs', '_propagationContext') && hasFields(isolationScope, '_propagationContext')) ||
+    // newrelic, and Elastic APM
+    hasFields(store, '_transaction', '_segment', '_extras') || hasFields(store, '_trans', '_spans', '_values') ||
+    // node:test, and Jest
+    (store instanceof AsyncResource && hasFields(store, 'testNumber', 'subtests')) ||
+    hasFields(test ?? hook, 'asyncError', 'seenDone') ||
+    (hasDatadog && isOfDatadogProfiler(store))
+}
+
+/** The profiler keeps two native objects: one for the active span, and one for the context of its samples. */
+function isOfDatadogProfiler (store: object): boolean {
+  return hasFields(store, 'appendAttributes', 'debugBytes', 'invalidate') ||
+    (!Array.isArray(store) && Reflect.ownKeys(store).join() === '0')
+}

@@ -1,0 +1,149 @@
+// The option `scope` keeps the results of tenants apart.
+
+import { expect } from 'chai'
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { memoizeAll } from '../support/memoized.ts'
+import { rejection } from '../support/thrown.ts'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import { warningsOf } from '../support/warnings.ts'
+import type { MemoizeOptions, MemoizeScope, StandaloneGroupcache } from '../../src/index.ts'
+
+interface Request { tenant?: unknown, transaction?: string }
+
+describe('a scope', () => {
+  useVirtualTime()
+  const request = new AsyncLocalStorage<Request>()
+  const scope: MemoizeScope = { getStore: () => request.getStore()?.tenant, run: (tenant, work) => request.run({ tenant }, work) }
+  const as = <R>(tenant: unknown, work: () => R): R => request.run({ tenant, transaction: 'open' }, work)
+  const tenantOfRows = (): unknown => request.getStore()?.tenant ?? 'all'
+  const startScoped = async (): Promise<StandaloneGroupcache> => (await startCluster(['a'], { scope })).member('a')
+  after(() => { request.disable() })
+
+  const variants: Record<string, MemoizeOptions<[string], unknown>> = {
+    'default keys': { key: undefined }, key: {}, none: { context: 'none' }, caller: { context: 'caller' }
+  }
+  for (const [title, options] of Object.entries(variants)) {
+    it(`gives each of its values one result for the cluster (${title})`, async () => {
+      const tenants = [undefined, 'acme', 'a",1', 'undefined', '', 7, '7', 7n, null, true]
+      const rows = memoizeAll(await sharedCluster('a', 'b'), () => request.getStore()?.tenant, { ...options, scope })
+      for (const call of [rows.a, rows.b, rows.a]) {
+        expect(await Promise.all(tenants.map(tenant => as(tenant, () => call('1'))))).to.deep.equal(tenants)
+      }
+      expect([await rows.b('1'), rows.runs]).to.deep.equal([undefined, tenants.length])
+    })
+  }
+
+  it('shows the function and its tags the tenant but no transaction, except inside a write', async () => {
+    const cache = await startScoped()
+    const seen = cache.memoize('seen', () => request.getStore(), { tags: () => [`rows:${String(tenantOfRows())}`] })
+    expect(await as('acme', seen)).to.deep.equal({ tenant: 'acme' })
+    expect(await as('acme', () => cache.write(seen))).to.deep.equal({ tenant: 'acme', transaction: 'open' })
+    await as('bolt', seen)
+    await cache.removeByTag('rows:acme')
+    expect(await Array.fromAsync(seen.group.keys())).to.deep.equal([as('bolt', seen.key)])
+  })
+
+  it('does not limit a removal, whether a tenant, a job or a program without the function makes it', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    let price = 0
+    const prices = cluster.member('a').memoize('scoped prices', (_id: string) => price, { scope })
+    const named = cluster.member('b').group('scoped prices')
+    await sleep(500)
+    const read = (): Promise<number[]> => Promise.all(['acme', 'bolt'].map(tenant => as(tenant, () => prices('7'))))
+    const removals = [
+      () => as('acme', () => prices.remove('7')), () => prices.remove('7'), () => named.remove('7'),
+      () => prices.group.expire(as('acme', () => prices.key('7')))
+    ]
+    for (const remove of removals) {
+      await read()
+      price++
+      await remove()
+      expect(await read()).to.deep.equal([price, price])
+    }
+  })
+
+  it('keeps no result whose run a removal has overlapped', async () => {
+    let price = 1
+    const { a, b } = memoizeAll(await sharedCluster('a', 'b'), () => {
+      const read = price
+      return sleep(100).then(() => read)
+    }, { scope })
+    const early = as('acme', () => a('7'))
+    await sleep(50)
+    price++
+    await b.remove('7')
+    expect([await as('acme', () => a('7')), await early]).to.deep.equal([2, 1])
+  })
+
+  it('lets a get by key find a result, but not run the function', async () => {
+    const rows = memoizeAll(await sharedCluster('a', 'b'), tenantOfRows, { scope, key: undefined })
+    const key = as('acme', () => rows.a.key('1'))
+    for (const each of [key, '"1"']) expect((await rejection(rows.a.group.get(each))).message).to.include('`scope`')
+    await as('acme', () => rows.a('1'))
+    expect([await rows.b.group.get(key), rows.runs]).to.deep.equal(['acme', 1])
+  })
+
+  it("is no part of a closure's key", async () => {
+    const group = (await startScoped()).group('closures', {})
+    await as('acme', () => group.getOrSet('k', tenantOfRows))
+    expect(await group.get('k')).to.equal('acme')
+  })
+
+  for (const context of [undefined, 'caller'] as const) {
+    it(`is left by a function with scope: false, which all tenants share (context: ${context})`, async () => {
+      const rates = (await startScoped()).memoize('rates', tenantOfRows, { scope: false, context })
+      expect([await as('acme', rates), await as('bolt', rates), rates.group.stats().loads]).to.eql(['all', 'all', 1])
+    })
+  }
+
+  it('must be entered by shared work that calls a scoped function', async () => {
+    const cache = await startScoped()
+    const rows = cache.memoize('rows', tenantOfRows)
+    const sharedBy = (work: () => Promise<unknown>, name: string): Array<() => Promise<unknown>> => [
+      cache.memoize(`${name} function`, work, { scope: false }),
+      () => cache.group(`${name} loader`, { load: work, inheritTags: false }).get('k'),
+      () => cache.group(`${name} list`, { loadMany: async () => [await work()] }).get('k'),
+      () => cache.group(`${name} closure`, {}).getOrSet('k', work, { context: 'none' })
+    ]
+    for (const read of sharedBy(() => rows(), 'wrong')) {
+      expect((await rejection(as('acme', read))).message).to.include('scope of "rows": expected a call inside')
+    }
+    for (const read of sharedBy(() => as('demo', rows), 'right')) expect(await as('acme', read)).to.equal('demo')
+    const page = cache.memoize('page', () => rows())
+    expect([await page(), await as('acme', page)]).to.deep.equal(['all', 'acme'])
+  })
+
+  it('need not be entered by work that a loader has left behind', async () => {
+    const cache = await startScoped()
+    const rows = cache.memoize('rows', tenantOfRows)
+    let job: Promise<unknown> | undefined
+    await cache.group('starter', { load: () => { job = sleep(10).then(() => rows()) } }).get('k')
+    expect(await job).to.equal('all')
+  })
+
+  const mistakes: Record<string, MemoizeScope> = {
+    'its value is an object': request,
+    'its value is too long': { ...scope, getStore: () => 'x'.repeat(70_000) },
+    'getStore throws': { ...scope, getStore: () => { throw new Error('no request') } },
+    'run sets another field': { ...scope, run: (transaction: string, work) => request.run({ transaction }, work) },
+    'run drops the result': { ...scope, run: (tenant, work) => { scope.run(tenant, work) } }
+  }
+  for (const [title, scope] of Object.entries(mistakes)) {
+    it(`leaves calls uncached, with one warning, if ${title}`, async () => {
+      const { a } = memoizeAll(await sharedCluster('a', 'b'), tenantOfRows, { scope })
+      const tenants = ['acme', 'bolt', 'acme']
+      expect(await warningsOf('GROUPCACHE_UNKNOWN_CONTEXT', async () => {
+        for (const tenant of tenants) expect(await as(tenant, () => a('1'))).to.equal(tenant)
+      })).to.have.length(1)
+      expect(a.group.stats()).to.deep.nested.include({ loads: 0, 'uncached.scope': 3 })
+    })
+  }
+
+  it('must have both methods', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    for (const wrong of [true, null, () => 'acme', { getStore: () => 'acme' }]) {
+      expect(() => memoizeAll(cluster, tenantOfRows, { scope: wrong as never })).to.throw('scope: expected an Async')
+    }
+  })
+})
