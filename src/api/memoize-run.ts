@@ -37,7 +37,13 @@ export function runnerOf<V> (definition: Definition<V>, onUncached: (doubt: Doub
 
   async function run (self: unknown, given: unknown[], args: unknown[], context: LoadContext<V>): Promise<V> {
     const { setTags, setTtl } = context
-    const value = await fn.apply(self, given)
+    let value: V
+    try {
+      value = await fn.apply(self, given)
+    } catch (err) {
+      setTagsOfFailure(context, args)
+      throw err
+    }
     const tagsOfCall = typeof tags === 'function' ? tags(value, ...args) : tags
     try {
       setTags(tagsOfCall)
@@ -53,6 +59,15 @@ export function runnerOf<V> (definition: Definition<V>, onUncached: (doubt: Doub
       setTtl(typeof duration === 'number' ? Math.max(0, duration) : duration)
     }
     return value
+  }
+
+  /** A write with one of these tags ends the back-off. An empty array stands in for a row, and for a list. */
+  function setTagsOfFailure ({ setTags }: LoadContext<V>, args: unknown[]): void {
+    try {
+      setTags(typeof tags === 'function' ? tags([] as V, ...args) : tags)
+    } catch {
+      // the tags need the result
+    }
   }
 
   return {

@@ -55,7 +55,7 @@ export async function findAnyVersion<V> (group: GroupState<V>, key: string): Pro
 
 /**
  * Runs a maker in the current async context, and stores nothing. A load that uses the result still inherits its tags.
- * @throws what the maker throws; TimeoutError after `loadTimeout`
+ * @throws what the maker throws; TimeoutError after `loadTimeout`, unless the group outlasts that
  */
 export async function makeUncached<V> (
   group: GroupState<V>, key: string, maker: Maker<V>, unshare: () => void = () => {}
@@ -70,6 +70,7 @@ export async function makeUncached<V> (
     setTtl (ttl) { lifetime('setTtl', ttl) },
     setTags (tags) { noteRead(reads, dependencies, key, { tags: tagsOption('setTags', tags) }) }
   }
+  if (group.outlastsTimeout) return maker.make(context, unshare)
   return within(clock, loadTimeout, Promise.resolve(maker.make(context, unshare)), () => {
     controller.abort(new TimeoutError(`the loader did not settle within ${loadTimeout} ms`))
     throw controller.signal.reason

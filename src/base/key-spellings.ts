@@ -114,7 +114,8 @@ export function aliasesOf (key: string): string[] {
 
 /** The key that all spellings of a call have in common, and on which each of the others depends. */
 export function canonicalKey (key: string): string {
-  return MAY_VARY.test(key) ? canonicalSpelling(key) : key
+  const unscoped = unscopedKey(key)
+  return MAY_VARY.test(unscoped) ? canonicalSpelling(unscoped) : unscoped
 }
 
 /** Shortens a key, or a part of one, that is too long. Its canonical spelling follows the digest, if that differs. */

@@ -294,6 +294,11 @@ export class GroupState<V> {
     return this.settings.memoized !== undefined
   }
 
+  /** Whether `loadTimeout` only frees a key, and fails no call. That is the default for a memoized function. */
+  get outlastsTimeout (): boolean {
+    return !this.settings.hasLoadTimeout && (this.isMemoized || this.ring.memoized !== undefined)
+  }
+
   /**
    * Whether a get of this node has a missing key loaded, and so always ends with a value or an error.
    */

@@ -67,6 +67,8 @@ export interface GroupSettings<V> {
   replace: boolean
   maxConcurrentLoads: number
   loadTimeout: number
+  /** The option `loadTimeout` was given. */
+  hasLoadTimeout: boolean
   /** Absent by default: the delay then follows the load time. */
   hedge: number | false | undefined
   loadLocallyOnLoadError: boolean
@@ -144,6 +146,7 @@ export function groupSettings<V> (options: GroupOptions<V>): GroupSettings<V> {
       integer: true
     }),
     loadTimeout: durationOption('loadTimeout', known.loadTimeout, DEFAULT_LOAD_TIMEOUT),
+    hasLoadTimeout: known.loadTimeout !== undefined,
     hedge: known.hedge === undefined || known.hedge === false ? known.hedge : durationOption('hedge', known.hedge, 0),
     loadLocallyOnLoadError: booleanOption('loadLocallyOnLoadError', known.loadLocallyOnLoadError, true),
     copies: numberOption('copies', known.copies, { fallback: 1, min: 1, max: 2, integer: true }) as 1 | 2

@@ -24,6 +24,8 @@ export interface Turn extends Omit<Grant, 'id'> {
   release (failure?: TurnFailure<Error>): void
   /** Call this when the last caller of the holder has aborted. It does not end the turn. */
   onAborted (): void
+  /** Call this when the holder goes on after `loadTimeout`. Others then get a turn too. A grantor times itself. */
+  onOverdue (): void
 }
 
 interface Grantor {
@@ -45,7 +47,7 @@ export function remoteTurn (peer: Grantor, group: string, { id, hasStale, isRetr
     return 'no'
   })
   const onAborted = (): void => { peer.post(ABORTED, { id }) }
-  return { grantor: peer.id, lease, hasStale, isRetry, settle, release, onAborted }
+  return { grantor: peer.id, lease, hasStale, isRetry, settle, release, onAborted, onOverdue () {} }
 }
 
 /** A peer's turn for a third member, which may keep no copy: it has no lease from that peer. */
@@ -70,9 +72,10 @@ export class StreamTurns {
   /**
    * @param random - from 0 to 1
    * @param timeout - milliseconds after which the turn counts as failed
+   * @param outlasts - the turn is only overdue then
    * @returns what to send the peer; undefined = it cannot have the turn, which is released
    */
-  add (key: string, turn: Turn, random: number, timeout: number): Grant | undefined {
+  add (key: string, turn: Turn, random: number, timeout: number, outlasts = false): Grant | undefined {
     if (this.isEnded || this.open.size >= MAX_WAITING_GETS) {
       turn.release()
       return undefined
@@ -80,7 +83,10 @@ export class StreamTurns {
     // the count keeps ids apart in an application whose tests have replaced Math.random
     const grant = newGrant((random + ++this.count / 2 ** 50) % 1, turn)
     const { id } = grant
-    const timer = this.clock.setTimeout(() => { this.take(id)?.turn.release('private') }, timeout)
+    const timer = this.clock.setTimeout(() => {
+      if (outlasts) turn.onOverdue()
+      else this.take(id)?.turn.release('private')
+    }, timeout)
     this.open.set(id, { key, turn: turn.grantor === undefined ? turn : passedOn(turn), timer })
     return grant
   }

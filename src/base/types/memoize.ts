@@ -28,7 +28,7 @@ export interface MemoizeScope {
  * The third argument of {@link Groupcache.memoize}: the options of a group without those of its loader, and a few more.
  */
 export interface MemoizeOptions<Args extends unknown[], V>
-  extends Omit<GroupOptions<V>, 'load' | 'loadMany' | 'loadAt' | 'maxBatch' | 'privateKeys' | 'ttl'> {
+  extends Omit<GroupOptions<V>, 'load' | 'loadMany' | 'loadAt' | 'maxBatch' | 'privateKeys' | 'ttl' | 'loadTimeout'> {
   /**
    * Returns the key of a call, also for `remove`. Calls with the same key share their result. An array is encoded as
    * arguments are.
@@ -50,6 +50,14 @@ export interface MemoizeOptions<Args extends unknown[], V>
    * cache.memoize('price', (sku: string) => db.findPrice(sku), { ttl: price => price === null ? '5s' : '1h' })
    */
   ttl?: Duration | ((value: V, ...args: Args) => Duration) | undefined
+  /**
+   * How long the function may take before its call fails with a TimeoutError, or gets the value of `staleIfError`.
+   *
+   * @default no call fails. After 30 s, other callers run the function too, and the first goes on waiting for its run
+   * @example
+   * cache.memoize('user', (id: string) => db.findUser(id), { loadTimeout: '5s' })
+   */
+  loadTimeout?: Duration | undefined
   /**
    * What a call rejects with if the function throws.
    *
@@ -96,7 +104,9 @@ export interface MemoizeOptions<Args extends unknown[], V>
    */
   scope?: MemoizeScope | false | undefined
   /**
-   * Tags for `removeByTag`: the same for all results, or computed from each result and its arguments.
+   * Tags for `removeByTag`: the same for all results, or computed from each result and its arguments. After a failure
+   * the function gets an empty array as the result, so that a write with a tag of the arguments ends the back-off.
+   *
    * @default only the tags that it inherits; see {@link GroupOptions.inheritTags}
    * @example
    * cache.memoize('user', (id: string) => db.findUser(id), { tags: (user, id) => [`user:${id}`] })

@@ -129,9 +129,10 @@ export class GetServer<V> {
       turn.release()
       return
     }
+    const outlasts = mode !== 'lock' && this.group.outlastsTimeout
     // a maker may first have to wait for a slot, and only then does its own `loadTimeout` begin
-    const timeout = Math.min(MAX_TIMEOUT, settings.loadTimeout + (mode === 'lock' ? 0 : MAX_LOAD_WAIT))
-    const grant = request.stream.turns.add(request.keys[index] as string, turn, host.random(), timeout)
+    const timeout = Math.min(MAX_TIMEOUT, settings.loadTimeout + (mode === 'lock' || outlasts ? 0 : MAX_LOAD_WAIT))
+    const grant = request.stream.turns.add(request.keys[index] as string, turn, host.random(), timeout, outlasts)
     if (grant === undefined) request.answer(index, undefined)
     else request.grant(index, grant)
   }

@@ -4,6 +4,7 @@
 import { LoadError, UnknownArgumentsError, isLoadFailure } from '../../base/errors.ts'
 import { LOAD, traced } from '../../base/tracing.ts'
 import { Cancellation } from '../../util/cancellation.ts'
+import { tagsOfFailures } from '../tags/dependencies.ts'
 import { LoadQueue, type QueuedLoad } from './load-queue.ts'
 import { LoadRun } from './load-run.ts'
 import { NestedLoads } from './nested-loads.ts'
@@ -27,6 +28,8 @@ export interface LoadTask {
   /** Runs the loader in the async context that it is meant to see. */
   readonly enter: Enter
   readonly done: OnResult
+  /** If present, `loadTimeout` does not fail the load, but frees its slot and calls this. */
+  readonly onOverdue?: (() => void) | undefined
   /** Called when the load gets its slot. @default this member's own stale value */
   readonly previous?: (() => Content & { readonly age: number } | undefined) | undefined
 }
@@ -48,9 +51,14 @@ export interface LoadCall<V> extends QueuedLoad {
   isOpen: boolean
   /** The error of the first key that has failed. */
   failure?: Error
+  /** See {@link LoadTask.onOverdue}. */
+  onOverdue?: (() => void) | undefined
   /** Ends the trace, if there is one: before the last key gets its outcome, so that a load ends before its get. */
   onEnd?: () => void
 }
+
+/** Why a call of the loader has failed as a whole. */
+interface CallFailure<V> { readonly run: LoadRun<V>, readonly cause: unknown, readonly isThrown: boolean }
 
 export class LoadCalls<V> {
   readonly queue: LoadQueue
@@ -114,7 +122,16 @@ export class LoadCalls<V> {
       flight.since = begunAt
     }
     this.probesLeft = Math.min(MAX_PROBES, this.probesLeft + keys.length / KEYS_PER_PROBE)
-    const done = (): void => { this.nested.end(call, group.clock.now() - begunAt) }
+    let hasSlot = true
+    const done = (): void => {
+      if (hasSlot) this.nested.end(call, group.clock.now() - begunAt)
+      hasSlot = false
+    }
+    const { onOverdue } = call.tasks.get(key) ?? {}
+    call.onOverdue = onOverdue && (() => {
+      done()
+      onOverdue()
+    })
     const load = (): void => {
       this.loadOrSplit(call, keys, begunAt + group.settings.loadTimeout).then(done, (err: unknown) => {
         // keys that have no outcome yet must not wait forever
@@ -158,7 +175,8 @@ export class LoadCalls<V> {
     }
     for (const count of [Math.ceil(rest.length / 2), Infinity]) if (isUp && mayRetry()) await retry(0, count)
     for (const key of rest) {
-      this.deliver(call, key, undefined, new LoadError({ ...this.group.subject(key), cause: failure.cause }))
+      const error = new LoadError({ ...this.group.subject(key), cause: failure.cause })
+      this.deliver(call, key, undefined, error, failure.run)
     }
     return false
   }
@@ -173,19 +191,19 @@ export class LoadCalls<V> {
   }
 
   /** Calls the loader once, and settles the keys. @returns why the call failed as a whole, if it did */
-  private async load (call: LoadCall<V>, keys: string[]): Promise<{ cause: unknown, isThrown: boolean } | undefined> {
+  private async load (call: LoadCall<V>, keys: string[]): Promise<CallFailure<V> | undefined> {
     const { round, clock } = this.group
     const run = new LoadRun(this.group, keys, call.callers, () => {
       for (const { flight } of call.tasks.values()) flight.onSignal()
     })
     let hasReturned = false
     try {
-      const result = await run.call(this.nested.begin(call, keys), () => call.loader.invoke(run))
+      const result = await run.call(this.nested.begin(call, keys), () => call.loader.invoke(run), call.onOverdue)
       hasReturned = true
       call.loader.collect(run, result)
     } catch (cause) {
       run.end({ cause })
-      return { cause, isThrown: !hasReturned && run.abortedWith === undefined }
+      return { run, cause, isThrown: !hasReturned && run.abortedWith === undefined }
     }
     this.probesLeft = MAX_PROBES
     this.goodKey = keys[0]
@@ -201,13 +219,15 @@ export class LoadCalls<V> {
       } catch (err) {
         failure = err as Error
       }
-      this.deliver(call, key, result, failure)
+      this.deliver(call, key, result, failure, run)
     }
     run.end(failure && { cause: failure.cause ?? failure }, hasValues)
     return undefined
   }
 
-  private deliver (call: LoadCall<V>, key: string, result: FlightResult | undefined, err: unknown): void {
+  private deliver (
+    call: LoadCall<V>, key: string, result: FlightResult | undefined, err: unknown, run?: LoadRun<V>
+  ): void {
     const task = call.tasks.get(key)
     if (task === undefined) return
     call.tasks.delete(key)
@@ -215,7 +235,11 @@ export class LoadCalls<V> {
     else {
       call.failure ??= err as Error
       const isOfSource = isLoadFailure(err) && !(err.cause instanceof UnknownArgumentsError)
-      if (isOfSource && !task.flight.isUnshared) this.backOff.failed(task.flight, err, task.reason)
+      if (isOfSource && !task.flight.isUnshared) {
+        const tags = run?.tagsOfFailed(key) ?? []
+        tagsOfFailures.set(err, tags)
+        this.backOff.failed(task.flight, err, task.reason, tags)
+      }
     }
     if (call.tasks.size === 0) call.onEnd?.()
     task.done(result, err)

@@ -3,7 +3,7 @@
 
 import { isTimeout, type Abortable } from '../../util/cancellation.ts'
 import { MAX_WAITING_GETS } from '../../util/constants.ts'
-import { Flight, type Wait, type Waiter } from '../flights.ts'
+import { Flight, type FlightResult, type OnResult, type Wait, type Waiter } from '../flights.ts'
 import type { QueuedLoad } from './load-queue.ts'
 import type { Turn } from '../../rpc/turns.ts'
 import type { TurnOrder } from '../turns/turn-order.ts'
@@ -23,6 +23,10 @@ export class RunFlight<Kind extends string = 'run'> extends Flight<Kind> {
   wasAborted = false
   /** The waiters that may leave, and the holder of a load's turn. */
   callers = 0
+  /** It has outlasted `loadTimeout`, and goes on. Nobody joins it any more. */
+  isOverdue = false
+  /** Gets the outcome of an overdue run, which has ended as a flight already. */
+  onLateOutcome: OnResult | undefined = undefined
   /** Its loader has read `signal`, and so may react to an abort. */
   private hasSignal = false
   /** The last caller has aborted, but the loader could not be told. */
@@ -31,6 +35,16 @@ export class RunFlight<Kind extends string = 'run'> extends Flight<Kind> {
   override join (callback: Waiter, caller?: Abortable, index?: number): Wait {
     if (caller !== undefined) this.callers++
     return super.join(callback, caller, index)
+  }
+
+  override settle (result: FlightResult | undefined, err?: unknown): void {
+    if (!this.isOver) {
+      super.settle(result, err)
+      return
+    }
+    const { onLateOutcome } = this
+    this.onLateOutcome = undefined
+    onLateOutcome?.(result, err)
   }
 
   override leave (reason?: Error, wait?: Wait): void {

@@ -6,7 +6,7 @@ import { LoadError, rootCauseOf, show } from '../../base/errors.ts'
 import { plainKey } from '../../base/variants.ts'
 import { UNSET_TTL } from '../../util/constants.ts'
 import { outside } from '../../util/outside.ts'
-import { BRIEF_TAG } from '../../util/reserved-tags.ts'
+import { ANY_TAG, BRIEF_TAG } from '../../util/reserved-tags.ts'
 import { Dependencies, recording } from '../tags/dependencies.ts'
 import { tagsOfLoaded } from '../tags/limit.ts'
 import { warnOfCaughtError, warnOfLoader } from './loader-warnings.ts'
@@ -113,9 +113,10 @@ export class LoadRun<V> {
   /**
    * Runs the loader until it settles or times out. If all callers leave, its signal aborts and its result is ignored,
    * but it keeps its slot until then: few databases can cancel a query.
+   * @param onOverdue - called instead of timing out, if anybody still wants the result
    * @throws what the loader throws, which may be anything
    */
-  call<T> (watched: WatchedLoad | undefined, loader: () => T | Promise<T>): Promise<T> {
+  call<T> (watched: WatchedLoad | undefined, loader: () => T | Promise<T>, onOverdue?: () => void): Promise<T> {
     const { abortedRuns, clock, cycles, reads, settings: { loadTimeout, inheritTags } } = this.group
     const dependencies = this.dependencies =
       inheritTags === false ? undefined : new Dependencies(reads, inheritTags === true)
@@ -141,7 +142,10 @@ export class LoadRun<V> {
         return reason
       }
       const timer = clock.setTimeout(() => {
-        fail(abort(this.abortedWith ??= new TimeoutError(`the loader did not settle within ${loadTimeout} ms`)))
+        if (onOverdue !== undefined && this.abortedWith === undefined) {
+          cycles.end(undefined, true)
+          onOverdue()
+        } else fail(abort(this.abortedWith ??= new TimeoutError(`the loader did not settle within ${loadTimeout} ms`)))
       }, loadTimeout)
       this.callers.whenAborted(reason => {
         abort(this.abortedWith = reason)
@@ -181,6 +185,13 @@ export class LoadRun<V> {
     }
     const decoded = encoder.decodesToItself(row.value) ? row.value : undefined
     return { bytes, ttl: jittered(ttl, this.jitter), tags, took: this.took, isUncacheable, id: 0, decoded }
+  }
+
+  /** The tags and dependencies that a key's value would have had, as far as they are known although it has failed. */
+  tagsOfFailed (key: string): readonly string[] {
+    const loaded = { key, tags: this.rows.get(plainKey(key))?.tags ?? NO_TAGS, version: undefined }
+    const tags = tagsOfLoaded(this.group, loaded, this.dependencies, this.keys.length) ?? NO_TAGS
+    return tags.filter(tag => tag !== ANY_TAG && tag !== BRIEF_TAG)
   }
 
   /** Call this when the loader reads the value that it renews, which it may return again. */

@@ -35,7 +35,7 @@ interface OwnLoad extends LoadTask {
 export class LoadSteps<V> {
   private readonly group: GroupState<V>
   private readonly loader: Loader<V>
-  private readonly overdue: OverdueLoads<V>
+  readonly overdue: OverdueLoads<V>
   /** The loads that begin at the end of this tick. */
   private readonly starting: Array<OwnLoad> = []
 

@@ -79,6 +79,7 @@ export class Loads<V> {
   private joinable (key: string): LoadFlight | undefined {
     const group = this.group
     const newest = group.loads.newest(key, 'load')
+    if (newest?.isOverdue === true) return undefined
     // a load that has not begun is new enough for any caller. Otherwise each removal of a popular key would queue a
     // load
     if (newest?.queued !== undefined && group.isBypassed) return newest

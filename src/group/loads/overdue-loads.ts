@@ -8,6 +8,7 @@
 
 import { AbortError } from '@libp2p/interface'
 import { outside } from '../../util/outside.ts'
+import { RELEASED } from './load-request.ts'
 import type { Timer } from '../../util/clock.ts'
 import type { BackOff } from './back-off.ts'
 import type { GroupState } from '../group-state.ts'
@@ -16,6 +17,8 @@ import type { LoadFlight } from './load-flight.ts'
 /** A load is overdue after max(MIN_OVERDUE_TIME, OVERDUE_FACTOR · the typical load time) milliseconds. */
 const MIN_OVERDUE_TIME = 1_500
 const OVERDUE_FACTOR = 10
+/** Milliseconds after which the result of a turn is no longer expected. Until then, removals are logged for it. */
+const MAX_TURN_TIME = 3_600_000
 /** Milliseconds between two checks, while the group has loads. */
 const CHECK_INTERVAL = 200
 
@@ -35,11 +38,19 @@ export class OverdueLoads<V> {
     this.timer ??= outside(() => this.group.clock.setTimeout(() => { void this.check() }, CHECK_INTERVAL))
   }
 
+  /** Lets others load the key of a turn that has outlasted `loadTimeout`. Its own result may still be stored. */
+  freeKey (load: LoadFlight): void {
+    if (load.isOver) return
+    load.isOverdue = true
+    void this.repeat(load)
+  }
+
   private async check (): Promise<void> {
-    const { loads, settings } = this.group
+    const { loads, settings, clock } = this.group
     for (const load of loads.all()) {
-      if (load.kind !== 'load' || !this.isOverdue(load)) continue
+      if (load.kind !== 'load' || !(load.isOverdue || this.isSuspect(load))) continue
       this.endIfCached(load)
+      if (load.isOverdue && clock.now() - load.since > MAX_TURN_TIME) load.settle(undefined, RELEASED)
       const mayRepeat = !load.isOver && !load.isHedge && settings.hedge !== false && !this.backOff.isFailing
       if (mayRepeat && load.joiners !== undefined) await this.repeat(load)
     }
@@ -47,7 +58,7 @@ export class OverdueLoads<V> {
     if (loads.size > 0) this.watch()
   }
 
-  private isOverdue (load: LoadFlight): boolean {
+  private isSuspect (load: LoadFlight): boolean {
     const { clock, times: { typical }, settings } = this.group
     const { isOver, isUntouched, wasAborted, source, queued, since, key } = load
     const isRunning = !isOver && (source === 'loader' || source === 'turn') && queued === undefined

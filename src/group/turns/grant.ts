@@ -48,5 +48,7 @@ export function grant<V> (
     return isKept ? 'here' : 'no'
   }
   const hasStale = memory.describe(key, now, 'expired') !== undefined
-  onTurn({ hasStale, isRetry: mode === 'retry', settle, release, onAborted: () => { flight.onCallerLeft() } })
+  const onAborted = (): void => { flight.onCallerLeft() }
+  const onOverdue = (): void => { steps.overdue.freeKey(flight) }
+  onTurn({ hasStale, isRetry: mode === 'retry', settle, release, onAborted, onOverdue })
 }

@@ -38,8 +38,19 @@ export class Unshared {
   }
 }
 
+/** A flight fails with this when its run outlasts `loadTimeout`. The caller of the maker goes on waiting for the run. */
+export class Overdue extends Unshared {
+  readonly run: RunFlight
+
+  constructor (candidate: Candidate, run: RunFlight) {
+    super(candidate, undefined)
+    this.run = run
+  }
+}
+
 /** For a value that no member would keep. */
-export const NO_TURN: Turn = { hasStale: false, isRetry: false, settle: () => 'no', release () {}, onAborted () {} }
+export const NO_TURN: Turn =
+  { hasStale: false, isRetry: false, settle: () => 'no', release () {}, onAborted () {}, onOverdue () {} }
 
 export class Makers<V> {
   private readonly group: GroupState<V>
@@ -117,14 +128,19 @@ export class Makers<V> {
           loader.load(task)
           return
         }
-        loader.make(task, context => {
+        const onOverdue = (): void => {
+          run.isOverdue = true
+          turn.onOverdue()
+          run.settle(undefined, new Overdue(candidate, run))
+        }
+        loader.make(group.outlastsTimeout ? { ...task, onOverdue } : task, context => {
           begin()
           return make(context, () => { run.isUnshared = run.isDetached = true })
         }, { ttl, tags })
       })
     } catch (err) {
       if (make !== undefined && state.isTried) noteThrown(maker, err)
-      if (run.isOver || run.isUnshared) {
+      if ((run.isOver && !run.isOverdue) || run.isUnshared) {
         turn.release()
         run.settle(undefined, new Unshared(candidate, undefined, err))
         return

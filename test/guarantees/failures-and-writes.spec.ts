@@ -1,0 +1,72 @@
+// A write ends the back-off of a key if it has the key, or a tag that is known without the result. Other writes do not.
+
+import { expect } from 'chai'
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
+import type { StandaloneGroupcache } from '../../src/index.ts'
+
+interface Order { customer: string }
+type Way = (cache: StandaloneGroupcache, find: () => Order) => () => Promise<unknown>
+
+const tenant = new AsyncLocalStorage<string>()
+const tags = (order: Order, id: string): string[] => [`order:${id}`, `customer:${order.customer}`]
+
+const WAYS: Record<string, Way> = {
+  'fixed tags': (cache, find) => cache.memoize('order', find, { tags: ['order:7'] }),
+  'tags of the arguments': (cache, find) => cache.memoize('order', (_id: string) => find(), { tags }).bind(null, '7'),
+  'a key of its own' (cache, find) {
+    return cache.memoize('order', (_id: string) => find(), { tags, key: id => `#${id}` }).bind(null, '7')
+  },
+  'tags of its scope' (cache, find) {
+    const order = cache.memoize('order', find, { scope: tenant, tags: () => [`order:${tenant.getStore()}`] })
+    return () => tenant.run('7', order)
+  },
+  'tags of a function that it calls' (cache, find) {
+    const order = cache.memoize('order', (_id: string) => find(), { tags })
+    return cache.memoize('page', () => order('7'))
+  },
+  'a closure' (cache, find) {
+    const orders = cache.group<Order>('order', {})
+    return () => orders.getOrSet('7', find, { tags: ['order:7'] })
+  },
+  'a loader' (cache, find) {
+    const orders = cache.group('order', { load: (id, { setTags }) => { setTags([`order:${id}`]); return find() } })
+    return () => orders.get('7')
+  }
+}
+
+describe('a key that keeps failing', () => {
+  useVirtualTime()
+
+  async function failOften (way: Way): Promise<{ isFound: (write: () => Promise<unknown>) => Promise<boolean> }> {
+    let order: Order | undefined
+    const read = way((await sharedCluster('a', 'b')).member('a'), () => {
+      if (order === undefined) throw new Error('no result')
+      return order
+    })
+    const isRead = (): Promise<boolean> => read().then(() => true, () => false)
+    await sleep(500)
+    for (let i = 0; i < 8; i++) await sleep(800).then(isRead)
+    order = { customer: 'ada' }
+    return { isFound: write => write().then(isRead) }
+  }
+
+  for (const [title, way] of Object.entries(WAYS)) {
+    it(`is tried at once after a write with its tag, but not with another (${title})`, async () => {
+      const { isFound } = await failOften(way)
+      const writer = (await sharedCluster('a', 'b')).member('b')
+      expect(await isFound(() => writer.removeByTag('order:8'))).to.equal(false)
+      expect(await isFound(() => writer.removeByTag('order:7'))).to.equal(true)
+    })
+  }
+
+  it('is tried at once after a removal of the call in another spelling or scope', async () => {
+    const { isFound } = await failOften((cache, find) => {
+      const order = cache.memoize('order', (_id: string) => find(), { scope: tenant })
+      return () => tenant.run('acme', order, '7')
+    })
+    const orders = (await sharedCluster('a', 'b')).member('b').group('order')
+    expect([await isFound(() => orders.remove('8')), await isFound(() => orders.remove('7'))]).to.eql([false, true])
+  })
+})
