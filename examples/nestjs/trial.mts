@@ -145,10 +145,7 @@ async function reloadUnderTraffic (): Promise<void> {
   await pm2('ping')
   const killed = (await readFile(join(home, 'pm2.log'), 'utf8')).split('SIGKILL').length - 1
   const unchanged = (await productQueries()).filter(({ id }) => id > CHANGED)
-  // a new worker may run one query, to learn the classes of the entities
-  const learners = new Set(unchanged.map(({ pid }) => pid).filter(pid => !earlier.some(query => query.pid === pid)))
   console.log(`${RELOADS} reloads: ${killed} workers killed, ${stale} of ${reads} reads stale`)
-  console.log(`${learners.size} new workers ran one query to learn the classes, ` +
-    `${unchanged.length - before - learners.size} other queries for unchanged rows`)
+  console.log(`${unchanged.length - before} queries for unchanged rows`)
   console.log(`${resent} requests met a closing connection, and were sent again`)
 }

@@ -1,9 +1,10 @@
 // A claim is a turn that the application holds: it ends with a value, with a release, or after `loadTimeout`.
 
 import { Batch, type GetReport } from '../group/gets/batch.ts'
-import { peek } from '../group/gets/peek.ts'
+import { peekOrMiss } from '../group/gets/peek.ts'
 import { currentDependencies, noteWritten } from '../group/tags/dependencies.ts'
 import { untilAborted } from '../util/abort-signal.ts'
+import { MISS } from '../memory/group-memory.ts'
 import { MakerCaller } from '../util/caller.ts'
 import { storedKey } from '../base/long-keys.ts'
 import { SET_OPTIONS, checkOptions, valueOptions, waitOptions } from './call-options.ts'
@@ -32,9 +33,9 @@ export async function claim<V> (
   const isCounted = report?.counted !== 'nothing'
   const held = group.unstoredValue(key) ?? group.memory.describe(group.memory.resolve(key, now, false), now, 'fresh')
   if (typeof held === 'object' && held.ttl > 0) {
-    return { value: (isCounted ? group.reader.lookUp(key, now, currentDependencies()) : peek(group, key)) as V }
-  }
-  if (isCounted) group.counts.gets++
+    const value = isCounted ? group.reader.lookUp(key, now, currentDependencies()) : peekOrMiss(group, key)
+    if (value !== MISS) return { value }
+  } else if (isCounted) group.counts.gets++
   let granted: Claim<V> | undefined
   const isOfWrite = isInWrite(host)
   const caller = new MakerCaller()
@@ -63,7 +64,8 @@ function claimOf<V> (
   return {
     set: async (value, options = {}) => {
       checkOptions(options, SET_OPTIONS)
-      const made = { bytes: encoder.encode(key, value), ...valueOptions(group, key, options), format: encoder.format }
+      const bytes = encoder.encode(key, value)
+      const made = { bytes, ...valueOptions(group, key, options), format: encoder.formatOf(bytes) }
       noteWritten(reads, made.tags)
       if (made.ttl < 0) release()
       // the value may have been made from uncommitted rows, or through another request's connection

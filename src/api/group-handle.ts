@@ -292,7 +292,16 @@ export class GroupHandle<V> implements Group<V> {
     if (ttl < 0) return this.#removeKeys([key], { signal: options.signal })
     this.#group.checkOpen()
     this.#host.onMake()
-    const newValue = { group, key: detached(key), bytes: encoder.encode(key, value), ttl, tags, format: encoder.format }
+    let bytes
+    try {
+      bytes = encoder.encode(key, value)
+    } catch (refusal) {
+      // the old value must not be served in place of the refused one
+      await this.#remove([this.#removalOf([key])], { signal: options.signal })
+        .catch((err: unknown) => { this.#group.host.log('the key of a refused value was not removed - %e', err) })
+      throw refusal
+    }
+    const newValue = { group, key: detached(key), bytes, ttl, tags, format: encoder.formatOf(bytes) }
     noteWritten(this.#group.reads, tags)
     if (!peers.isEnabled) return this.#remove([removalOf(newValue)], { signal: options.signal })
     const setting = this.#store(newValue, wait, options.signal, bulk)

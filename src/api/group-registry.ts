@@ -57,7 +57,7 @@ export class GroupRegistry {
   open<V> (name: string, options?: GroupOptions<V>, memoized?: MemoizedFunction<V>): GroupHandle<V> {
     const { groups, memory } = this.#node
     nameOption('group name', name)
-    const settings = groupSettings(options === undefined ? {} : options)
+    const settings = groupSettings(options === undefined ? {} : options, this.#node.settings.classes)
     settings.memoized = memoized
     settings.version ??= this.#node.settings.release ?? (memoized && defaultVersionOf(memoized.source))
     if (memoized !== undefined) Object.assign(settings, { source: memoized.source, privateKeys: true })

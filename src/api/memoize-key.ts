@@ -14,6 +14,7 @@ import { shortenedCall, sortedSpelling } from '../base/key-spellings.ts'
 import { digestOf, shortened } from '../base/long-keys.ts'
 import { unscopedKey } from '../base/scoped-keys.ts'
 import { isSignal } from '../base/validation.ts'
+import { declaredTypeOf } from '../memory/codec/index.ts'
 import { warnOnce } from '../util/warnings.ts'
 import { classesOf, dataOf, kindOf, usesJson, type WithToJSON } from './memoize-arguments.ts'
 import { omittedBy } from './memoize-json.ts'
@@ -41,8 +42,8 @@ export class KeyEncoder {
   /** The class of an argument of the last call that its key does not identify. Such a call must not be cached. */
   ambiguousClass: string | undefined
   readonly #name: string
-  /** The source text of each class that was seen, by its name, which is all that a key has of it. */
-  readonly #classes = new Map<string, string>()
+  /** The first class of each name that was seen. The name is all that a key has of a class. */
+  readonly #classes = new Map<string, unknown>()
   /** The digests of this call's long parts: a structure that shares parts may be exponentially larger than it seems. */
   #digests: WeakMap<object, string> | undefined
   /** Collects objects during {@link listObjects}. */
@@ -123,8 +124,9 @@ export class KeyEncoder {
     const isJson = usesJson(value)
     const data = isJson ? value.toJSON() : dataOf(value)
     if (data === undefined) throw new Unidentifiable(`an instance of ${name} whose data is not all public`)
-    if (!this.#classes.has(name)) this.#classes.set(name, String(Class))
-    if (this.#classes.get(name) !== String(Class)) throw new Unidentifiable(`a second class with the name ${name}`)
+    // each realm has its own built-in classes
+    const identity = declaredTypeOf(value) ?? Class
+    if (this.#classes.getOrInsert(name, identity) !== identity) this.ambiguousClass = name
     const text = data === value ? this.#container(value, 'object', depth) : this.#encode(data, depth + 1)
     const omitted = isJson ? this.#omitted(name, value, data, depth) : undefined
     const label = encodeURIComponent(name)
@@ -166,6 +168,7 @@ export class KeyEncoder {
   #properties (value: object, kind: 'object' | 'array', depth: number): string {
     const names = kind === 'array' ? undefined : Object.keys(value)
     const { length } = names ?? value as unknown[]
+    if (names !== undefined && Object.getOwnPropertyNames(value).length > length) this.ambiguousClass ??= 'Object'
     let text = ''
     for (let i = 0; i < length; i++) {
       const name = names?.[i] ?? i

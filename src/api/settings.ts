@@ -9,6 +9,7 @@ import { dns } from '../discovery/dns.ts'
 import { automatic, host, mdns } from '../discovery/mdns.ts'
 import { pull } from '../discovery/pull.ts'
 import { MAX_WEIGHT, MIN_WEIGHT, isWeight } from '../membership/member-record.ts'
+import { classesOption } from '../memory/codec/index.ts'
 import { TIMINGS } from '../membership/timings.ts'
 import { scopeOption } from '../base/scope.ts'
 import {
@@ -47,6 +48,7 @@ const OPTIONS = {
     ? undefined
     : value === 'none' ? value : refuse('context', '"none", because only a function can have "caller"', value),
   scope: scopeOption,
+  classes: value => classesOption(value),
   store: value => booleanOption('store', value, false),
   discovery: discoveryOption,
   membership: membershipOption,

@@ -6,8 +6,8 @@ import { groupDependency, groupId, keyDependency } from '../base/dependencies.ts
 import { LoadError } from '../base/errors.ts'
 import { isValidKey, lifetime, tagsOption } from '../base/validation.ts'
 import { plainKey } from '../base/variants.ts'
-import { classVariantOf } from '../group/gets/class-learner.ts'
 import { currentDependencies, hasTags, noteRead } from '../group/tags/dependencies.ts'
+import { MISS } from '../memory/group-memory.ts'
 import { untilAborted } from '../util/abort-signal.ts'
 import { MakerCaller } from '../util/caller.ts'
 import { within } from '../util/clock.ts'
@@ -28,7 +28,7 @@ const LOOK_UP_TIMEOUT = 1_000
  */
 export async function findCached<V> (group: GroupState<V>, key: string): Promise<Content | undefined> {
   const found = await findAnyVersion(group, key)
-  const variant = found && (group.versions.variantFor(key, found.tags, true) ?? classVariantOf(group, key, found.bytes))
+  const variant = found && group.versions.variantFor(key, found.tags, true)
   if (variant === undefined) return found
   return isValidKey(variant) ? findCached(group, variant) : undefined
 }
@@ -95,10 +95,11 @@ export function getUnshared<V> (
     group.checkOpen()
     const dependencies = currentDependencies()
     const cached = cachedValues === 'none' ? undefined : await findCached(group, key)
-    const isWhole = cached !== undefined && !group.encoder.lacksClass(key, cached.bytes)
-    if (isWhole && (cachedValues === 'all' || isUntouchedByWrite(group, key, cached.tags))) {
+    const isUsable = cached !== undefined && (cachedValues === 'all' || isUntouchedByWrite(group, key, cached.tags))
+    const value = isUsable ? decodeResult(group, key, cached) : MISS
+    if (value !== MISS) {
       noteRead(group.reads, dependencies, key, cached)
-      return decodeResult(group, key, cached)
+      return value
     }
     onMake?.()
     try {

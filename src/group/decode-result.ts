@@ -2,10 +2,11 @@
 
 import { CodecError } from '../base/errors.ts'
 import { NOTHING, type FlightResult } from './flights.ts'
+import type { MISS } from '../memory/group-memory.ts'
 import type { GroupState } from './group-state.ts'
 
-/** The value of a result, for one caller. @throws CodecError */
-export function decodeResult<V> (group: GroupState<V>, key: string, result: FlightResult): V {
+/** The value of a result, for one caller; MISS if it has a class that is not listed here. @throws CodecError */
+export function decodeResult<V> (group: GroupState<V>, key: string, result: FlightResult): V | typeof MISS {
   const { decoded } = result
   if (decoded !== undefined) {
     result.decoded = undefined

@@ -1,23 +1,21 @@
-// Encodes values, with errors that name the key, and decides whether this member can read the bytes of other members.
+// Encodes values, with errors that name the key, and decides whether this member can store the bytes of other members.
 
 import {
-  AnyCodec, encodeWith, formatOf, isFresh, learnedBy, namesClasses, onlyReads, adviceFor, SizeBudget,
-  type LearnedClasses
+  AnyCodec, NotDataError, SizeBudget, encodeWith, familyOf, formatOf, formatOfGroup, formatOfValue, hasMark,
+  hasMinifiedName, isFresh, isOfDefaultCodec, onlyReads, unsharedBytes, whyUnshared
 } from '../memory/codec/index.ts'
-import { CodecError, ValueTooLargeError, show, showType, type KeyErrorInit } from '../base/errors.ts'
+import { CodecError, ValueTooLargeError, showType, type KeyErrorInit } from '../base/errors.ts'
 import { DEFAULT_FORMAT } from '../util/constants.ts'
-import { warnOnce } from '../util/warnings.ts'
 import type { GroupSettings } from './settings.ts'
 
-type EncoderSettings<V> = Pick<GroupSettings<V>, 'codec' | 'maxValueBytes'>
+type EncoderSettings<V> = Pick<GroupSettings<V>, 'codec' | 'classes' | 'maxValueBytes'>
 
 export class Encoder<V> {
-  /** Names the format in which this group writes values. The name travels with each value. */
+  /** Names the format in which this group writes values. */
   format: string
   private readonly group: string
   private readonly settings: EncoderSettings<V>
   private codec: GroupSettings<V>['codec']
-  private hasWarned = false
 
   constructor (group: string, settings: EncoderSettings<V>) {
     this.group = group
@@ -38,15 +36,12 @@ export class Encoder<V> {
     return this.format === before && !isYetToLearn
   }
 
-  /**
-   * @param learns - the value is a result of this process, whose unlisted instances keep their classes
-   * @throws CodecError | ValueTooLargeError
-   */
-  encode (key: string, value: V, learns = false): Uint8Array {
+  /** @throws CodecError | ValueTooLargeError */
+  encode (key: string, value: V): Uint8Array {
     const { codec, maxValueBytes: limit } = this.settings
     const budget = new SizeBudget(limit)
     try {
-      const encoded: unknown = encodeWith(codec, value, this.warn, budget, learns, key)
+      const encoded: unknown = encodeWith(codec, value, budget, key)
       if (!(encoded instanceof Uint8Array)) {
         throw new TypeError(`the codec returned ${showType(encoded)} instead of a Uint8Array`)
       }
@@ -62,13 +57,23 @@ export class Encoder<V> {
     }
   }
 
-  /** Warns once per group, so that a user who counts on a class learns that it is lost. */
-  private readonly warn = (what: string, instance: object): void => {
-    if (this.hasWarned) return
-    this.hasWarned = true
-    const advice = 'Its methods and decorators are lost, so a field that the class hides, such as a password hash ' +
-      `with @Exclude, may be sent to clients. ${adviceFor(instance)}`
-    warnOnce('GROUPCACHE_CLASS_INSTANCE', `group ${show(this.group)}: ${what}. ${advice}`, this.group)
+  /**
+   * As {@link encode}, for the result of a load. A result that is not data is kept for one caller, and the bytes tell
+   * all others why they must make their own.
+   */
+  encodeResult (key: string, value: V): { bytes: Uint8Array, isShared: boolean } {
+    try {
+      return { bytes: this.encode(key, value), isShared: true }
+    } catch (err) {
+      const { cause } = err as Error
+      if (!(cause instanceof NotDataError) || !isOfDefaultCodec(this.format)) throw err
+      return { bytes: unsharedBytes(cause.message), isShared: false }
+    }
+  }
+
+  /** @returns the reason if the bytes stand for a result that is not shared; see {@link encodeResult} */
+  whyUnshared (bytes: Uint8Array): string | undefined {
+    return hasMark(bytes) && isOfDefaultCodec(this.format) ? whyUnshared(bytes) : undefined
   }
 
   private subject (key: string): KeyErrorInit {
@@ -80,30 +85,34 @@ export class Encoder<V> {
     return typeof value === 'string' && this.format === DEFAULT_FORMAT && onlyReads(this.codec)
   }
 
-  /** Whether a value has instances of a class that this group has not learned. They decode to plain objects. */
-  lacksClass (key: string, bytes: Uint8Array): boolean {
-    return namesClasses(bytes) && this.learned?.lacks(key, bytes) === true
+  /** The name of the format under which a value of this group travels. */
+  formatOf (bytes: Uint8Array): string {
+    return formatOfValue(this.format, bytes)
   }
 
-  get learned (): LearnedClasses | undefined {
-    return learnedBy(this.codec)
-  }
-
-  /** Whether another member's format is this group's. A store adopts the first format that it expects. */
+  /** Whether any value in another member's format may be stored here. A store adopts the first that it expects. */
   acceptFormat (format: string): boolean {
     const { codec } = this.settings
-    if (!(codec instanceof AnyCodec)) return format === this.format
-    const isTaken = codec.takes(format)
-    this.format = codec.format
-    return isTaken
+    if (codec instanceof AnyCodec) {
+      const isTaken = codec.takes(formatOfGroup(format))
+      this.format = codec.format
+      if (isTaken || this.format === '') return isTaken
+    }
+    return format === this.format || familyOf(format) === familyOf(this.format)
   }
 
-  /** Whether another member's value can be stored here. If the format has no name, this tries to decode the value. */
+  /**
+   * Whether another member's value can be stored here. Unless its format or its mark vouches for the value, this tries
+   * to decode it.
+   */
   isReadable (format: string, bytes: Uint8Array): boolean {
     if (!this.acceptFormat(format)) return false
-    if (format !== '' || this.settings.codec instanceof AnyCodec) return true
+    const { codec, classes } = this.settings
+    if (format === this.format ? format !== '' || codec instanceof AnyCodec : hasMark(bytes)) return true
+    // a minified name in a value of another format may stand for another class
+    if (format !== this.format && hasMinifiedName(classes.ofGroup)) return false
     try {
-      this.settings.codec.decode(new Uint8Array(bytes))
+      codec.decode(new Uint8Array(bytes))
       return true
     } catch {
       return false

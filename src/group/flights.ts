@@ -22,6 +22,11 @@ export interface FlightResult extends Content {
   id?: number
   /** The value, if it had to be decoded to check it. The first caller takes it. */
   decoded?: unknown
+  /**
+   * The result itself, if it is not data, and the ttl that it would have had. It goes to the caller whose maker made
+   * it, or to a loader's first caller.
+   */
+  unshared?: { readonly value: unknown, readonly ttl: number, maker?: object } | undefined
 }
 
 /** The result of a flight that finds no value, in a group without a loader. */

@@ -2,7 +2,8 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import {
-  bytes, classesOption, formatOf, json, markAs, messagePack, messagePackWith, onlyReads, type Classes
+  Listing, bytes, classesOption, formatOf, isOfDefaultCodec, json, markAs, messagePack, messagePackWith, onlyReads,
+  wrapKeepingMarks, type Classes
 } from '../memory/codec/index.ts'
 import {
   DEFAULT_FORMAT,
@@ -62,6 +63,7 @@ export interface GroupSettings<V> {
   privateKeys: boolean
   hot: false | { maxItems: number, ttl: number, promote: 'always' | 'popular' }
   codec: Codec<V>
+  classes: Listing
   /** Absent by default, which depends on the codec. */
   clone: Clone | undefined
   replace: boolean
@@ -103,12 +105,13 @@ export const GROUP_OPTIONS: ReadonlyArray<keyof GroupOptions<unknown>> = [
 ]
 
 /** @throws InvalidParametersError naming the option, what was expected and what came */
-export function groupSettings<V> (options: GroupOptions<V>): GroupSettings<V> {
+export function groupSettings<V> (options: GroupOptions<V>, classesOfCache?: Classes): GroupSettings<V> {
   const known = optionsObject<GroupOptions<V>>('group options', options, GROUP_OPTIONS)
   if (known.load !== undefined && known.loadMany !== undefined) {
     throw new InvalidParametersError('loadMany: expected one loader, got load and loadMany')
   }
-  const classes = classesOption(known.classes)
+  const classes = new Listing(classesOption(known.classes), classesOfCache)
+  const codec = codecOption(known.codec, classes)
   const hasLoader = known.load !== undefined || known.loadMany !== undefined
   return {
     load: known.load === undefined ? undefined : guardScopes(methodOption(known, 'load')),
@@ -133,11 +136,12 @@ export function groupSettings<V> (options: GroupOptions<V>): GroupSettings<V> {
     verify: numberOption('verify', known.verify, { fallback: 0, min: 0, max: 1 }),
     privateKeys: booleanOption('privateKeys', known.privateKeys, false),
     hot: hotSettings(known.hot),
-    codec: codecOption(known.codec, classes),
+    codec,
+    classes,
     clone:
       known.clone === undefined || known.clone === 'top'
-        // a listed instance cannot be copied part by part, and its methods may not work if it is frozen
-        ? classes.size > 0 || known.clone
+        // the methods of a listed instance may not work if it is frozen
+        ? (classes.all.size > 0 && isOfDefaultCodec(formatOf(codec))) || known.clone
         : booleanOption('clone', known.clone, false, 'true, false or "top"'),
     replace: booleanOption('replace', known.replace, false),
     maxConcurrentLoads: numberOption('maxConcurrentLoads', known.maxConcurrentLoads, {
@@ -182,13 +186,12 @@ function hotSettings (hot: GroupOptions<unknown>['hot']): GroupSettings<unknown>
   }
 }
 
-function codecOption<V> (codec: GroupOptions<V>['codec'], classes: Classes): Codec<V> {
+function codecOption<V> (codec: GroupOptions<V>['codec'], classes: Listing): Codec<V> {
   if (codec === undefined) return messagePackWith(classes)
   if (typeof codec === 'function') return wrapped(messagePackWith(classes), codec)
   // a codec may have further properties of its own
   const known = optionsObject<Codec<V>>('codec', codec, Object.keys(codec ?? {}) as Array<keyof Codec<V>>)
-  // each group learns classes for itself
-  if (classes.size > 0 || (formatOf(known) === DEFAULT_FORMAT && onlyReads(known))) {
+  if (classes.ofGroup.size > 0 || (formatOf(known) === DEFAULT_FORMAT && onlyReads(known))) {
     const expected = 'the default codec, which the option classes needs, or a function that wraps it'
     if (formatOf(known) !== DEFAULT_FORMAT) refuse('codec', expected, codec)
     return messagePackWith(classes)
@@ -201,12 +204,12 @@ function codecOption<V> (codec: GroupOptions<V>['codec'], classes: Classes): Cod
   })
 }
 
-/** Its format names the inner one too, so that members with other `classes` do not read each other's values. */
+/** The format of a wrapper ends with the inner one, which tells other members what its values need. */
 function wrapped<V> (inner: Codec<V>, wrap: (inner: Codec<V>) => Codec<V>): Codec<V> {
   // `codec: json` lacks its call, and would ignore the classes
   if (([bytes, json, messagePack] as unknown[]).includes(wrap)) refuse('codec', `the result of ${wrap.name}()`, wrap)
   if ('encode' in wrap) refuse('codec', 'an object, or a function that wraps the default codec', wrap)
-  const outer = codecOption(objectOption('the result of codec', wrap(inner)), new Map())
+  const outer = wrapKeepingMarks(inner, given => codecOption(objectOption('the result of codec', wrap(given)), new Listing()))
   const format = nameOption('codec.format', `${nameOption('codec.format', outer.format)} ${formatOf(inner)}`)
-  return { encode: value => outer.encode(value), decode: encoded => outer.decode(encoded), format }
+  return { ...outer, format }
 }

@@ -1,8 +1,8 @@
 // A decoded value, from which each caller gets what the option `clone` promises.
 
 import { MAX_PACKED_BYTES } from '../util/constants.ts'
-import { isPlainList } from './codec/index.ts'
-import { copyableBytes, deepCopy, type IsData } from './deep-copy.ts'
+import { isMadeOfProperties, isPlainList } from './codec/index.ts'
+import { copyableBytes, deepCopy } from './deep-copy.ts'
 import { freeze, shareDates } from './freeze.ts'
 import { HEAP_FACTOR } from './heap-size.ts'
 
@@ -20,8 +20,6 @@ export class DecodedValue<V> {
   readonly cost: number
   /** {@link NodeMemory.time} of the last read but the first. */
   readAt = -Infinity
-  /** Some of its instances are plain objects, because their class is not known here. */
-  lacksClass = false
   /** Where the table keeps it. */
   key = ''
   slot = 0
@@ -31,15 +29,15 @@ export class DecodedValue<V> {
   private readonly copy: 'none' | 'deep' | 'object' | 'instance' | 'list' | 'list with names or holes'
 
   /** @param encoded - what the value was decoded from */
-  constructor (value: V, clone: Clone, isData: IsData, encoded: Uint8Array, keyBytes = 0) {
+  constructor (value: V, clone: Clone, encoded: Uint8Array, keyBytes = 0) {
     const isObject = typeof value === 'object' && value !== null
     // the top level of a row is all of it, and copying its Dates is faster than sharing them
     const isPrivate = clone === true || (clone === 'top' && isObject && isRow(value as object))
-    let size = isPrivate ? copyableBytes(value, isData) : freeze(value)
-    size ??= freeze(value = shareDates(value, isData) as V) ?? Infinity
+    let size = isPrivate ? copyableBytes(value) : freeze(value)
+    size ??= freeze(value = shareDates(value) as V) ?? Infinity
     if (!isObject || clone === false) this.copy = 'none'
     else if (isPrivate) this.copy = size < Infinity ? 'deep' : 'none'
-    else this.copy = topCopyOf(value as object, isData)
+    else this.copy = topCopyOf(value as object)
     this.value = value
     // the bytes() codec returns a long value without copying it, and those bytes are counted already
     if (value === encoded && clone !== true && encoded.length > MAX_PACKED_BYTES) size = 0
@@ -73,8 +71,8 @@ function isRow (value: object): boolean {
     Object.values(value).every(part => typeof part !== 'object' || part === null || part instanceof Date)
 }
 
-function topCopyOf (value: object, isData: IsData): DecodedValue<unknown>['copy'] {
-  const prototype: unknown = Object.getPrototypeOf(value)
+function topCopyOf (value: object): DecodedValue<unknown>['copy'] {
+  const prototype = Object.getPrototypeOf(value) as object | null
   if (prototype === Array.prototype) return isPlainList(value as unknown[]) ? 'list' : 'list with names or holes'
-  return prototype === Object.prototype ? 'object' : isData(prototype) ? 'instance' : 'none'
+  return prototype === Object.prototype ? 'object' : isMadeOfProperties(prototype) ? 'instance' : 'none'
 }

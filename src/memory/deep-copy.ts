@@ -1,11 +1,8 @@
 // Copies a decoded value for one caller, which takes a fraction of the time of decoding it again. The copy checks
 // nothing, so a value is examined once before it is kept. A value that cannot be copied exactly is decoded each time.
 
-import { isPlainList } from './codec/index.ts'
+import { copyTemporal, declaredTypeOf, isMadeOfProperties, isPlainList } from './codec/index.ts'
 import { CONTAINER_BYTES, DATE_BYTES, OBJECT_BYTES, SLOT_BYTES, primitiveBytes } from './heap-size.ts'
-
-/** Whether the codec makes the objects with this prototype from their enumerable properties alone. */
-export type IsData = (prototype: unknown) => boolean
 
 const TYPED_ARRAY = Object.getPrototypeOf(Uint8Array.prototype) as Uint8Array
 /** An entry of a Map has a key, a value and a link, and up to half of the entries are spare. */
@@ -32,7 +29,9 @@ function copyObject (value: object): object {
   if (ArrayBuffer.isView(value)) return TYPED_ARRAY.slice.call(value)
   if (value instanceof Map) return new Map(Array.from(value, deepCopy))
   if (value instanceof Set) return new Set(Array.from(value, deepCopy))
-  return Object.setPrototypeOf(copyProperties(value), prototype) as object
+  return isMadeOfProperties(prototype)
+    ? Object.setPrototypeOf(copyProperties(value), prototype) as object
+    : copyTemporal(value)
 }
 
 function copyProperties (value: object): object {
@@ -48,7 +47,7 @@ function copyProperties (value: object): object {
  * About how many bytes a value takes on the heap.
  * @returns Infinity if {@link deepCopy} would not give an equal value, or if it has an object twice
  */
-export function copyableBytes (root: unknown, isData: IsData): number {
+export function copyableBytes (root: unknown): number {
   const seen = new Set<object>()
   const waiting = [root]
   let bytes = 0
@@ -59,16 +58,16 @@ export function copyableBytes (root: unknown, isData: IsData): number {
     else if (seen.has(value)) return Infinity
     else {
       seen.add(value)
-      bytes += ownBytes(value, isData, waiting)
+      bytes += ownBytes(value, waiting)
     }
   }
   return bytes
 }
 
 /** The bytes of an object without its parts, which it adds to `parts`; Infinity = it cannot be copied. */
-function ownBytes (value: object, isData: IsData, parts: unknown[]): number {
+function ownBytes (value: object, parts: unknown[]): number {
   const prototype = Object.getPrototypeOf(value) as object | null
-  if (prototype === Object.prototype || isData(prototype)) {
+  if (prototype === Object.prototype || isMadeOfProperties(prototype)) {
     let bytes = OBJECT_BYTES
     for (const name of Reflect.ownKeys(value)) {
       const property = Object.getOwnPropertyDescriptor(value, name) as PropertyDescriptor
@@ -79,7 +78,7 @@ function ownBytes (value: object, isData: IsData, parts: unknown[]): number {
     }
     return bytes
   }
-  if (prototype === Date.prototype) return DATE_BYTES
+  if (prototype === Date.prototype || declaredTypeOf(value) === 'Temporal') return DATE_BYTES
   if (prototype === Array.prototype && isPlainList(value as unknown[])) {
     for (const part of value as unknown[]) parts.push(part)
     return OBJECT_BYTES + SLOT_BYTES * (value as unknown[]).length

@@ -2,15 +2,14 @@
 // walk that freezes a value also measures it, because it is kept in addition to its encoded form.
 
 import { inspect } from 'node:util'
+import { DATE_TIMES as TIMES, isMadeOfProperties } from './codec/index.ts'
 import { CONTAINER_BYTES, OBJECT_BYTES, SLOT_BYTES, primitiveBytes } from './heap-size.ts'
-import type { IsData } from './deep-copy.ts'
 
 /**
  * An object with more Dates is a lookup table rather than a row, and gets no getters for them. Also the number of
  * getters that are kept for reuse.
  */
 const MAX_NAMES = 1_000
-const TIMES = Symbol('times')
 const MUTABLE = [Date, Set, Map, RegExp, ArrayBuffer, Error, URL, URLSearchParams]
 
 /**
@@ -78,11 +77,11 @@ const SHOWN: PropertyDescriptor = {
  *
  * @returns the replacement for the value: objects and arrays are new, the rest is unchanged
  */
-export function shareDates (value: unknown, isData: IsData, seen = new Map<unknown, unknown>()): unknown {
+export function shareDates (value: unknown, seen = new Map<unknown, unknown>()): unknown {
   if (typeof value !== 'object' || value === null) return value
   const isArray = Array.isArray(value)
   const prototype = Object.getPrototypeOf(value) as object
-  const isInstance = isData(prototype)
+  const isInstance = isMadeOfProperties(prototype)
   if (!isArray && !isInstance && prototype !== Object.prototype) return value
   const known = seen.get(value)
   if (known !== undefined) return known
@@ -99,7 +98,7 @@ export function shareDates (value: unknown, isData: IsData, seen = new Map<unkno
       times[name] = part.getTime()
       Object.defineProperty(shared, name, getterOf(name))
     } else {
-      const value = shareDates(part, isData, seen)
+      const value = shareDates(part, seen)
       // assigning to `__proto__` would set the prototype
       if (name === '__proto__') {
         Object.defineProperty(shared, name, { value, enumerable: true, configurable: true, writable: true })

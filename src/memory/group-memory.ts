@@ -10,7 +10,8 @@ import { MAX_PACKED_BYTES, MAX_FALLBACKS, UNSET_TTL } from '../util/constants.ts
 import { groupDependency, groupId } from '../base/dependencies.ts'
 import { coveredTags, isExpiry, removedSources, sparedBy, type Invalidation, type Removal } from '../base/removal.ts'
 import { FALLBACK_TTL } from '../util/time-windows.ts'
-import { ValueDecoder } from './value-decoder.ts'
+import { formatOfValue } from './codec/index.ts'
+import { MISS, ValueDecoder } from './value-decoder.ts'
 import {
   COPY, DELIVERED, EntryTable, FALLBACK, FIRST_SLOT, NEW, NONE, REPLICA, entryCost, keyFormOf,
   type OnOutlived, type Role
@@ -44,8 +45,7 @@ export interface GroupMemoryInit<V> extends MemorySettings<V>, EvictionInit {
   onOutlived?: OnOutlived
 }
 
-/** What {@link GroupMemory.get} returns if it has no value: undefined is a value like any other. */
-export const MISS = Symbol('miss')
+export { MISS }
 
 /** A value is popular if other members ask for it twice within this many seconds. */
 const POPULAR_WITHIN = 60
@@ -150,9 +150,9 @@ export class GroupMemory<V> {
     return versions && this.variantFor?.(key, versions, canMake)
   }
 
-  /** Whether the value of the last successful {@link get} has plain objects in place of some instances. */
-  get hitLacksClass (): boolean {
-    return this.decoder.lacksClass
+  /** See {@link ValueDecoder.whyUnreadable}. */
+  get whyUnreadable (): string {
+    return this.decoder.whyUnreadable
   }
 
   /**
@@ -164,7 +164,7 @@ export class GroupMemory<V> {
     now: number,
     sink: AnswerSink,
     index: number,
-    format: string,
+    groupFormat: string,
     want: Want = 'servable'
   ): Hit | undefined {
     // V8 has not hashed a key from the network, so the index is faster than the Map of decoded values
@@ -178,8 +178,10 @@ export class GroupMemory<V> {
     const isPopular = mayKeep && this.stamp(slot, now)
     this.eviction.use(slot)
     const age = now - (table.loadedAt[slot] as number)
+    const bytes = table.view(slot)
+    const format = formatOfValue(groupFormat, bytes)
     // all values have the same fields in the same order, or V8 would compile the code that sends them again for each
-    sink.answer(index, { bytes: table.view(slot), ttl, tags, format, mayKeep, isPopular, loadTime: undefined, age })
+    sink.answer(index, { bytes, ttl, tags, format, mayKeep, isPopular, loadTime: undefined, age })
     return !mayKeep ? 'copy' : ttl > 0 ? 'owned' : 'stale'
   }
 
@@ -204,11 +206,11 @@ export class GroupMemory<V> {
     return { ...this.describeSlot(slot, now), bytes: view.length > MAX_PACKED_BYTES ? view : view.slice() }
   }
 
-  /** As {@link get}, for a value that is kept decoded with all its classes. It does not count as a use. */
+  /** As {@link get}, for a value that is kept decoded. It does not count as a use. */
   peekDecoded (key: string, now: number): V | typeof MISS {
     const slot = this.find(key, now, 'servable')
     const kept = slot === NONE ? undefined : this.table.decoded[slot]
-    return kept === undefined || kept.isDetached || kept.lacksClass ? MISS : kept.read()
+    return kept === undefined || kept.isDetached ? MISS : kept.read()
   }
 
   /** As {@link peek}, without the bytes. */
@@ -328,7 +330,7 @@ export class GroupMemory<V> {
    * @param id - what {@link put} has returned for these bytes: the decoded value is then kept with that entry
    * @throws what the codec throws. That entry is then removed
    */
-  decode (key: string, bytes: Uint8Array, id = 0): V {
+  decode (key: string, bytes: Uint8Array, id = 0): V | typeof MISS {
     const slot = this.table.slotOf(id)
     return slot === NONE || this.table.isDetached(slot) ? this.decoder.decode(bytes) : this.decoder.read(key, slot)
   }

@@ -1,14 +1,16 @@
 // Decodes the values of one group, and decides which decoded values are kept with their entries.
 
 import { MAX_PACKED_BYTES } from '../util/constants.ts'
-import { formatOf, learnedBy, onlyReads, type LearnedClasses } from './codec/index.ts'
+import { UnreadableError, formatOf, onlyReads } from './codec/index.ts'
 import { DecodedValue, type Clone } from './decoded-value.ts'
 import { HEAP_FACTOR } from './heap-size.ts'
 import type { Codec } from '../base/types/group.ts'
-import type { IsData } from './deep-copy.ts'
 import type { EntryTable } from './entry-table.ts'
 import type { Eviction } from './eviction.ts'
 import type { NodeMemory } from './node-memory.ts'
+
+/** Stands for no value, or one with a class that this process does not list: undefined is a value like any other. */
+export const MISS = Symbol('miss')
 
 /**
  * A value that was read n times is kept decoded while the cache is at most n / FILLING_READS full. So a cache with room
@@ -31,15 +33,13 @@ const MAX_KEPT_AT_FIRST = 65_536
 const NEVER_KEPT = 255
 
 export class ValueDecoder<V> {
-  /** Whether the value of the last {@link read} has instances of a class that is not known here. */
-  lacksClass = false
+  /** Why the latest unreadable value was a miss. Continues the sentence "the value …". */
+  whyUnreadable = ''
   private readonly codec: Codec<V>
   private readonly given: Clone | undefined
   private readonly eviction: Eviction<V>
   private readonly table: EntryTable<V>
   private readonly node: NodeMemory
-  private readonly learned: LearnedClasses | undefined
-  private readonly isData: IsData
 
   /** Drops the values that were decoded with other settings. */
   constructor (codec: Codec<V>, clone: Clone | undefined, eviction: Eviction<V>, node: NodeMemory) {
@@ -48,13 +48,6 @@ export class ValueDecoder<V> {
     this.eviction = eviction
     this.table = eviction.table
     this.node = node
-    this.learned = learnedBy(codec)
-    this.isData = this.learned?.has ?? (() => false)
-    if (this.learned !== undefined) this.learned.onChange = () => { this.dropAll() }
-    this.dropAll()
-  }
-
-  private dropAll (): void {
     for (const { slot } of [...this.table.kept]) this.table.dropDecoded(slot)
   }
 
@@ -64,35 +57,44 @@ export class ValueDecoder<V> {
   }
 
   /** Decodes a value that is not stored, for one caller. @throws what the codec throws */
-  decode (bytes: Uint8Array): V {
+  decode (bytes: Uint8Array): V | typeof MISS {
     const { codec, clone } = this
-    if (clone === true) return codec.decode(onlyReads(codec) ? bytes : new Uint8Array(bytes))
+    if (clone === true) return this.tryDecode(onlyReads(codec) ? bytes : new Uint8Array(bytes))
     // bytes from another member are a Buffer. A decoder would return parts of it as Buffers, unlike on the member that
     // loaded the value
     const plain = Buffer.isBuffer(bytes) ? new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length) : bytes
-    const value = codec.decode(plain)
+    const value = this.tryDecode(plain)
     // primitives and bytes are neither frozen nor copied
     if (typeof value !== 'object' || ArrayBuffer.isView(value)) return value
-    return new DecodedValue(value, clone, this.isData, plain).read()
+    return new DecodedValue(value, clone, plain).read()
+  }
+
+  private tryDecode (bytes: Uint8Array): V | typeof MISS {
+    try {
+      return this.codec.decode(bytes)
+    } catch (err) {
+      if (!(err instanceof UnreadableError)) throw err
+      this.whyUnreadable = err.message
+      return MISS
+    }
   }
 
   /**
    * The value of an entry, for one caller. Counts as a use.
    * @throws what the codec throws. The entry is then deleted
    */
-  read (key: string, slot: number): V {
+  read (key: string, slot: number): V | typeof MISS {
     const table = this.table
     const usedAt = table.usedAt[slot] as number
     this.eviction.use(slot)
     const kept = table.decoded[slot]
     if (kept === undefined || kept.isDetached) return this.decodeAndKeep(key, slot, usedAt)
     kept.readAt = this.node.time
-    this.lacksClass = kept.lacksClass
     return kept.read()
   }
 
   /** @param usedAt - {@link NodeMemory.time} of the use before this one */
-  private decodeAndKeep (key: string, slot: number, usedAt: number): V {
+  private decodeAndKeep (key: string, slot: number, usedAt: number): V | typeof MISS {
     const { table, codec, clone } = this
     const view = table.view(slot)
     const id = table.idOf(slot)
@@ -101,18 +103,17 @@ export class ValueDecoder<V> {
     table.dropDecoded(slot)
     let value
     try {
-      value = codec.decode(bytes)
+      value = this.tryDecode(bytes)
     } catch (err) {
       if (table.slotOf(id) === slot) table.delete(slot)
       throw err
     }
-    this.lacksClass = this.learned?.lacks(key, bytes) === true
+    if (value === MISS) return MISS
     // the user's codec may have used the cache
     const isUnchanged = table.slotOf(id) === slot && table.decoded[slot] === undefined
     const reads = isUnchanged ? this.countRead(slot, usedAt) : NEVER_KEPT
     if (clone === true && (reads < COPIED_READS || reads === NEVER_KEPT)) return value
-    const decoded = new DecodedValue(value, clone, this.isData, bytes, (table.keyForm[slot] as number) >>> 1)
-    decoded.lacksClass = this.lacksClass
+    const decoded = new DecodedValue(value, clone, bytes, (table.keyForm[slot] as number) >>> 1)
     if (reads === NEVER_KEPT) return decoded.read()
     if (decoded.cost === Infinity) table.reads[slot] = NEVER_KEPT
     else if (this.makeRoomFor(decoded, slot, reads)) table.keepDecoded(slot, key, decoded)

@@ -4,7 +4,7 @@
 import { expect } from 'chai'
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, mkdtempDisposable, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { setImmediate } from 'node:timers/promises'
 import { bootstrap, createGroupcache } from '../../src/index.ts'
@@ -111,27 +111,53 @@ describe('members of the last release and of today', function () {
     expect(await Promise.all(KEYS.slice(0, 20).map(async id => old?.(id)))).to.deep.equal(Array(20).fill(2))
   })
 
-  it('read each other\'s rows, with their instances', async () => {
+  it('read each other\'s values and listed instances, and take any other value for a miss', async () => {
     class Seller { name = 'ada' }
-    const rowsOf = (seller: () => object): object[] =>
-      Array.from({ length: 20 }, (_, i) => ({ id: 60 + i, at: new Date(i), seller: seller() }))
-    const open = ({ node }: Member): Group<object[]> => node.group('rows', {
-      load: key => {
-        loads.push(key)
-        return rowsOf(() => new Seller())
-      }
-    })
-    const keys = KEYS.slice(0, 20)
-    const newer = open(await join('new', 'a'))
-    assert.deepEqual(await newer.getMany(keys), keys.map(() => rowsOf(() => new Seller())))
+    class Coupon { percent = 5 }
+    const open = ({ node }: Member): Group<unknown, undefined> => node.group('rows', { classes: [Seller] })
+    const rows = Array.from({ length: 20 }, (_, i) => ({ id: 60 + i, at: new Date(i), seller: new Seller() }))
+    const dictionary = Object.assign(Object.create(null) as object, { a: 1 })
+    const [keys, newKeys] = [KEYS.slice(0, 20), KEYS.slice(20, 40)]
+    const newValues = newKeys.map((key, i) => [key, i % 2 === 0 ? new Coupon() : Temporal.Now.instant()] as const)
+    const newer = open(await join('new', 'a', { classes: [Coupon] }))
+    await newer.setMany([...keys.map(key => [key, { rows, dictionary }] as const), ...newValues])
     const older = open(await join('released', 'b'))
-    await until(() => [newer, older].every(group => new Set(keys.map(key => group.owner(key).name)).size === 2))
-    for (const group of [older, newer]) {
-      assert.deepEqual(await group.getMany(keys), keys.map(() => rowsOf(() => new Seller())))
+    await until(() => older.stats().items > 0 && keys.some(key => newer.owner(key).name === 'b'))
+    assert.deepEqual(await older.getMany(keys), keys.map(() => ({ rows, dictionary: { a: 1 } })))
+    expect(await older.getMany(newKeys), 'handed over').to.deep.equal(newKeys.map(() => undefined))
+    await newer.setMany(newValues)
+    expect(await older.getMany(newKeys), 'set').to.deep.equal(newKeys.map(() => undefined))
+    await older.setMany(keys.map(key => [key, rows]))
+    assert.deepEqual(await newer.getMany(keys), keys.map(() => rows))
+  })
+
+  it('load a result again whose class the last release has learned', async () => {
+    class Seller { name = 'ada' }
+    const keys = KEYS.slice(0, 20)
+    const older = (await join('released', 'a')).node.group('sellers', { load: () => new Seller() })
+    await older.getMany(keys)
+    const newer = (await join('new', 'b', { classes: [Seller] })).node.group('sellers', { load: () => new Seller() })
+    await until(() => newer.stats().items > 0)
+    for (const group of [newer, older]) assert.deepEqual(await group.getMany(keys), keys.map(() => new Seller()))
+  })
+
+  it('open each other\'s folders, with Temporal values', async () => {
+    await using folder = await mkdtempDisposable(`${tmpdir()}/groupcache-released-`)
+    const at = Temporal.Instant.from('2027-01-08T10:00:00.000000001Z')
+    const run = async (version: Version, items: number, work: (group: Group<unknown, undefined>) => Promise<void>): Promise<void> => {
+      const { node } = await join(version, version, { folder: folder.path })
+      const group = node.group<unknown>('times', { classes: version === 'released' && items === 0 ? [Temporal.Instant] : [] })
+      await until(() => group.stats().items === items)
+      await work(group)
+      await members.pop()?.node.stop()
     }
-    loads = []
-    for (const group of [older, newer]) await group.getMany(keys)
-    expect(loads).to.deep.equal([])
+    await run('released', 0, group => group.setMany([['old', at], ['plain', 1]]))
+    await run('new', 2, async group => {
+      expect(await group.get('old')).to.be.instanceOf(Temporal.Instant).and.satisfy((got: typeof at) => got.equals(at))
+      await group.set('old', at)
+    })
+    await run('new', 2, async group => { expect(await group.get('old')).to.be.instanceOf(Temporal.Instant) })
+    await run('released', 1, async group => { expect(await group.getMany(['old', 'plain'])).to.deep.equal([undefined, 1]) })
   })
 
   it('keep the results of different versions apart, and remove them all', async () => {

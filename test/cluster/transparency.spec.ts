@@ -31,7 +31,7 @@ describe('a memoized function in three processes', () => {
       }
     }
     const made = await Promise.all(members.map(member => member.call('made')))
-    // a process may make one result again to learn its class, and a busy one is hedged
+    // a busy process is hedged
     expect(made.reduce((sum, count) => sum + count)).to.be.within(distinct, 1.1 * distinct)
   })
 })

@@ -4,10 +4,11 @@ import { Long, ObjectId, UUID } from 'bson'
 import { expect } from 'chai'
 import { Decimal } from 'decimal.js'
 import assert from 'node:assert/strict'
+import { inspect } from 'node:util'
 import { deflateSync, inflateSync } from 'node:zlib'
 import { CodecError, json, type Codec } from '../../src/index.ts'
 import { rejection } from '../support/thrown.ts'
-import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
 import { sleep } from '../support/virtual-time.ts'
 import { warningsOf } from '../support/warnings.ts'
 
@@ -27,6 +28,15 @@ class PortableToken extends Token {
   static fromJSON ({ text }: Token): Token { return new this(text) }
   toJSON (): object { return { text: this.text } }
 }
+
+class Price { cents = 500 }
+class Coupon { percent = 5 }
+
+const deflating = (inner: Codec<unknown>): Codec<unknown> => ({
+  format: 'deflate',
+  encode: value => deflateSync(inner.encode(value)),
+  decode: bytes => inner.decode(inflateSync(bytes))
+})
 
 describe('the option classes', () => {
   useVirtualTime()
@@ -48,38 +58,109 @@ describe('the option classes', () => {
     expect(a.stats().loads + b.stats().loads).to.equal(1)
   })
 
-  it('keeps members with and without a class from reading each other\'s values', async () => {
-    const cluster = await sharedCluster('a', 'b')
-    const { a, b } = await cluster.group(name => ({
-      classes: name === 'a' ? [User, Posts] : [Posts], load: () => new User()
-    }))
-    for (const key of [cluster.key('a'), cluster.key('b')]) {
-      for (const setter of [undefined, a, b]) {
-        await setter?.set(key, new User())
-        assert.deepEqual([await a.get(key), await b.get(key)], [new User(), new User().toJSON()])
-      }
+  for (const [way, codec] of [['the default codec', undefined], ['a wrapper of it', deflating]] as const) {
+    for (const level of ['cache', 'group'] as const) {
+      it(`of the ${level} shares each value whose classes both members list, with ${way}`, async () => {
+        const lists = { a: [Price, Coupon], b: [Coupon, Price, User], c: [Price] }
+        const cluster = await startCluster(['a', 'b', 'c'], name => level === 'cache' ? { classes: lists[name] } : {})
+        const { a, b, c } = await cluster.group<unknown>(name =>
+          ({ load: undefined, codec, classes: level === 'group' ? lists[name] : undefined }))
+        for (const key of [cluster.key('a'), cluster.key('c')]) {
+          for (const value of [{ id: 1 }, [new Price()], Temporal.PlainDate.from('2027-01-08')]) {
+            await b.set(key, value)
+            for (const group of [a, b, c]) expect(inspect(await group.get(key))).to.equal(inspect(value))
+          }
+        }
+        // the owner needs no class of the cache
+        const key = cluster.key(level === 'cache' ? 'c' : 'a')
+        await b.set(key, new Coupon())
+        assert.deepEqual([await a.get(key), await c.get(key), c.peek(key)], [new Coupon(), undefined, undefined])
+        const claim = await c.claim(key)
+        expect(claim).not.to.have.property('value')
+        if ('release' in claim) claim.release()
+      })
     }
-  })
+  }
 
-  it('keeps builds whose minifier has swapped two names from reading each other\'s values', async () => {
-    const named = (name: string): new () => object => Object.defineProperty(class { id = 1 }, 'name', { value: name })
-    const builds = { a: [named('e'), named('t')], b: [named('t'), named('e')] } as const
-    const cluster = await sharedCluster('a', 'b')
-    const groups = await cluster.group(name => ({ classes: builds[name], load: () => new builds[name][0]() }))
+  it('lets a member that lacks a class of a value load its own, once', async () => {
+    const cluster = await startCluster(['a', 'b'], name => ({ classes: name === 'a' ? [Price] : [] }))
+    let loads = 0
+    const { a, b } = await cluster.group<object>(name =>
+      ({ load: () => { loads++; return name === 'a' ? new Price() : { cents: 1 } } }))
     const key = cluster.key('a')
-    for (const name of ['a', 'b'] as const) expect(await groups[name].get(key)).to.be.instanceOf(builds[name][0])
+    for (let i = 0; i < 3; i++) assert.deepEqual([await a.get(key), await b.get(key)], [new Price(), { cents: 1 }])
+    expect(loads).to.equal(2)
+    await a.remove(key)
+    await Promise.all([a.get(key), b.get(key)])
+    expect(loads).to.equal(4)
   })
 
-  it('returns the JSON of an instance that would not work with its data alone, and warns', async () => {
-    class Entity {
-      metadata = { serialize: () => ({ id: 1 }) }
-      toJSON (): object { return this.metadata.serialize() }
-    }
-    const { a } = await (await sharedCluster('a', 'b')).group({ classes: [Entity], load: () => new Entity() })
-    const warnings = await warningsOf('GROUPCACHE_CLASS_INSTANCE', async () => {
-      assert.deepEqual(await a.get('k'), { id: 1 })
+  it('of the cache reaches a group through a store, and leaves other codecs alone', async () => {
+    const cluster = await startCluster(['store', 'a', 'b'], name =>
+      name === 'store' ? { store: true } : { weight: 0, classes: [Price] })
+    let runs = 0
+    const [a, b] = (['a', 'b'] as const).map(name => cluster.member(name).memoize('price', () => { runs++; return new Price() }))
+    await sleep(2_000)
+    assert.deepEqual([await a?.(), await b?.(), runs], [new Price(), new Price(), 1])
+    const asJson = cluster.member('a').memoize('json', () => new Price(), { codec: json() })
+    assert.deepEqual(await asJson(), { cents: 500 })
+  })
+
+  for (const level of ['cache', 'group'] as const) {
+    it(`of the ${level} keeps apart builds whose minifier has swapped two names`, async () => {
+      const named = (name: string): new () => object => Object.defineProperty(class { id = 1 }, 'name', { value: name })
+      const builds = { a: [named('e'), named('t')], b: [named('t'), named('e')] } as const
+      const cluster = await startCluster(['a', 'b'], name => level === 'cache' ? { classes: builds[name] } : {})
+      const groups = await cluster.group(name =>
+        ({ classes: level === 'group' ? builds[name] : undefined, load: () => new builds[name][0]() }))
+      const key = cluster.key('a')
+      for (const name of ['a', 'b'] as const) expect(await groups[name].get(key)).to.be.instanceOf(builds[name][0])
     })
-    expect(warnings.join()).to.match(/cannot be restored.*Return a plain object/)
+  }
+
+  it('shares no instance that would not work afterwards', async () => {
+    const secrets = new WeakMap<object, string>()
+    const secretOf = (object: object): unknown => secrets.get(object)
+    const known = new (class Known { id = 1; toJSON (): unknown { return [secretOf(this)] } })()
+    secrets.set(known, 'secret')
+    const instances = [
+      new (class Arrow { id = 1; greet = (): number => this.id })(),
+      new (class Entity { metadata = { serialize: () => 1 } })(),
+      new (class Hidden { constructor () { Object.defineProperty(this, 'id', { value: 1 }) } })(),
+      new (class Mapped { id = 1; get secret (): unknown { return secrets.get(this) } })(),
+      known,
+      new (class Money {
+        #cents: number
+        #unit: string
+        constructor (cents = 5, unit = 'USD') { this.#cents = cents; this.#unit = unit }
+        format (): string { return this.#unit }
+        toJSON (): number { return this.#cents }
+      })(5, 'EUR'),
+      new Token('t'),
+      new Intl.NumberFormat('de'),
+      await crypto.subtle.generateKey({ name: 'HMAC', hash: 'SHA-256' }, true, ['sign'])
+    ]
+    const cluster = await sharedCluster('a', 'b')
+    for (const instance of instances) {
+      const { a } = await cluster.group({ classes: [instance.constructor as new () => object], load: () => instance })
+      await warningsOf('GROUPCACHE_CLASS_INSTANCE', async () => {
+        for (let i = 0; i < 2; i++) expect(await a.get(cluster.key('a'))).to.equal(instance)
+      })
+    }
+  })
+
+  it('restores what a string leaves out, and a subclass of Error', async () => {
+    class Day {
+      start: Temporal.ZonedDateTime
+      constructor (date: string, zone = 'UTC') { this.start = Temporal.PlainDate.from(date).toZonedDateTime(zone) }
+      toJSON (): string { return this.start.toPlainDate().toString() }
+    }
+    class NotFound extends Error { override name = 'NotFound'; status = 404 }
+    const value = [new Day('2027-01-08', 'Asia/Tokyo'), new NotFound('gone')] as const
+    const { a, b } = await (await sharedCluster('a', 'b')).group<typeof value>({ classes: [Day, NotFound] })
+    await a.set('k', value)
+    const got = await b.get('k')
+    assert.deepEqual([got, got?.[0].start.timeZoneId], [value, 'Asia/Tokyo'])
   })
 
   it('is not needed to remove values, and a get without it names the option but no arguments', async () => {
@@ -102,21 +183,8 @@ describe('the option classes', () => {
     expect(err).to.be.instanceOf(CodecError).with.property('message').that.matches(/value\.token .* fromJSON/)
   })
 
-  it('keeps instances through a codec that wraps the default one, and shares them only by class', async () => {
-    class Price { cents = 500 }
-    const codec = (inner: Codec<Price>): Codec<Price> => ({
-      format: 'deflate',
-      encode: value => deflateSync(inner.encode(value)),
-      decode: bytes => inner.decode(inflateSync(bytes))
-    })
-    const cluster = await sharedCluster('a', 'b', 'c')
-    let loads = 0
-    const load = (): Price => { loads++; return new Price() }
-    const { a, b, c } = await cluster.group<Price>(name => ({ load, codec, classes: name === 'c' ? [] : [Price] }))
-    const key = cluster.key('b')
-    for (const group of [a, b]) expect(await group.get(key)).to.be.instanceOf(Price).and.not.be.frozen
-    expect(loads).to.equal(1)
-    expect([await c.get(key), loads]).to.deep.equal([{ cents: 500 }, 2])
+  it('takes only a function that wraps the default codec', async () => {
+    const cluster = await sharedCluster('a', 'b')
     expect(() => cluster.member('a').group('g', { codec: json })).to.throw('codec: expected the result of json()')
     const withStaticMethods = Object.assign(function Codec () {}, json())
     expect(() => cluster.member('a').group('g', { codec: withStaticMethods })).to.throw('codec: expected an object, or')

@@ -112,6 +112,34 @@ describe('the key of a memoized call', () => {
     expect(await url.group.get('1')).to.equal('/1/this.png')
   })
 
+  it('tells apart what isDeepStrictEqual and JSON do not', async () => {
+    class Day {
+      start: Temporal.ZonedDateTime
+      constructor (date: string, zone = 'UTC') { this.start = Temporal.PlainDate.from(date).toZonedDateTime(zone) }
+      toJSON (): string { return this.start.toPlainDate().toString() }
+    }
+    const values = (): unknown[] => [
+      new Day('2027-01-08', 'Europe/Berlin'), new Day('2027-01-08', 'Asia/Tokyo'),
+      Temporal.Duration.from({ seconds: 1 }), Temporal.Duration.from({ milliseconds: 1_000 }),
+      new SuppressedError(1, 2), new SuppressedError(1, 3),
+      (JSON as unknown as { rawJSON (text: string): object }).rawJSON('1'), { rawJSON: '1' }
+    ]
+    const fn = await counter()
+    await warningsOf('GROUPCACHE_AMBIGUOUS_ARGUMENT', async () => {
+      for (const round of [values(), values()]) expect(await runsFor(fn, round)).to.deep.equal([1, 2, 3, 4, 5, 6, 7, 8])
+    })
+    expect(fn.key(Temporal.Duration.from('PT1.5S'))).to.equal('<Duration>"PT1.5S"')
+  })
+
+  it('is not used for the second class of a name, or for an object with hidden properties', async () => {
+    const queryOf = (tenant: string): object => new (class Query { year = 2027; get tenant (): string { return tenant } })()
+    const hidden = (tenant: string): object => Object.defineProperty({}, 'tenant', { value: tenant })
+    const fn = await counter()
+    await warningsOf('GROUPCACHE_AMBIGUOUS_ARGUMENT', async () => {
+      expect(await runsFor(fn, [queryOf('north'), queryOf('south'), hidden('north'), hidden('south')])).to.deep.equal([1, 2, 3, 4])
+    })
+  })
+
   it('identifies an instance without properties by its getters', async () => {
     let limit = 20
     class Dto { get limit (): number { return limit } }

@@ -66,12 +66,14 @@ describe('a key', () => {
 
   it('is in no error about a value that contains it', async () => {
     const cluster = await startCluster(['a'])
-    const keyed = await cluster.group<unknown>({ load: key => ({ [key]: { save () {} } }) })
+    const keyed = await cluster.group<unknown>({})
     const text = await cluster.group({ load: key => key as never, codec: bytes() })
     const own = await cluster.group({ load: key => key, codec: { encode: value => value as never, decode: () => '' } })
     for (const key of ['ada@example.com', 'lovelace']) {
-      for (const { a } of [keyed, text, own]) await expectHidden(key, 'CodecError', a.get(key))
-      expect((await rejection(keyed.a.get(key))).message).to.include('the value.*.save is a function')
+      for (const { a } of [text, own]) await expectHidden(key, 'CodecError', a.get(key))
+      const set = (): Promise<void> => keyed.a.set(key, { [key]: { save () {} } })
+      await expectHidden(key, 'CodecError', set())
+      expect((await rejection(set())).message).to.include('the value.*.save is a function')
     }
   })
 

@@ -5,7 +5,6 @@ import { DEFAULT_FORMAT } from '../../src/util/constants.ts'
 import { CodecError, ValueTooLargeError, bytes, json, messagePack } from '../../src/index.ts'
 import { rejection } from '../support/thrown.ts'
 import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
-import { warningsOf } from '../support/warnings.ts'
 import type { Codec } from '../../src/index.ts'
 import type { VirtualCluster } from '../support/virtual-cluster.ts'
 
@@ -114,39 +113,23 @@ describe('values:', () => {
     }
   })
 
-  it('that are instances with hidden state arrive as their data, with one warning for the group', async () => {
-    class RowDataPacket { id = 1; [Symbol.toStringTag] = 'row' }
-    const [a, b] = cluster.names.map(name =>
-      cluster.member(name).group<unknown>('rows', { load: () => [new RowDataPacket()] })
-    )
-    const warnings = await warningsOf('GROUPCACHE_CLASS_INSTANCE', async () => {
-      for (const group of [b, a]) {
-        expect(await group?.getMany(cluster.keys(2, 'b'))).to.deep.equal([[{ id: 1 }], [{ id: 1 }]])
+  it('that a set refuses fail with an error that says where, and remove the old value', async () => {
+    const { a, b } = await cluster.group<unknown>({ load: undefined, maxValueBytes: 100 })
+    const refusals = [
+      [{ user: { save () {} } }, CodecError, 'the value.user.save is a function'],
+      [[new (class Cart {})()], CodecError, 'add Cart to the option `classes`'],
+      ['x'.repeat(200), ValueTooLargeError, 'the limit is 100']
+    ] as const
+    for (const [value, Class, text] of refusals) {
+      for (const set of [() => a.set(key, value), () => a.setMany([[key, value]])]) {
+        await a.set(key, 'old')
+        expect(await rejection(set())).to.be.instanceOf(Class).with.property('message').that.includes(text)
+        expect([await a.get(key), await b.get(key)]).to.deep.equal([undefined, undefined])
       }
-    })
-    expect(warnings).to.have.length(1)
-    expect(warnings[0])
-      .to.match(/^group "rows": the value\[0\] is an instance of RowDataPacket.* password .* `classes`/)
+    }
   })
 
-  it('that cannot be encoded fail with a CodecError that says where, ' +
-    'and a failed set leaves the old value', async () => {
-    const { a, b } = await cluster.group<unknown>({
-      load: () => ({ user: { save () {} } }),
-      loadLocallyOnLoadError: false
-    })
-    for (const group of [a, b]) {
-      const err = await rejection(group.get(key))
-      expect(err)
-        .to.be.instanceOf(CodecError)
-        .and.include({ key, group: a.name })
-        .and.have.property('message')
-        .that.includes('the value.user.save is a function')
-    }
-    expect(b.stats()).to.include({ items: 0, loadErrors: 2 })
-    await a.set(key, 'old')
-    expect(await rejection(a.set(key, Symbol('s')))).to.be.instanceOf(CodecError)
-    expect(await a.get(key)).to.equal('old')
+  it('that a codec cannot encode fail with a CodecError', async () => {
     const text = await cluster.group({ codec: { encode: () => 'text', decode: () => '' } as unknown as Codec<string> })
     expect(await rejection(text.b.get(key)))
       .to.be.instanceOf(CodecError).with.property('message').that.includes('instead of a Uint8Array')
@@ -196,23 +179,20 @@ describe('values:', () => {
   })
 
   it('that are too large are refused before they are encoded whole, however often their parts are shared', async () => {
-    let reads = 0
-    const row = (parents: unknown[]): object => ({ parents, get text () { return `read ${++reads}` } })
+    const row = (parents: unknown[]): object => ({ parents, text: 'some text' })
     let graph = row([])
     for (let i = 0; i < 60; i++) graph = row([graph, graph])
     const rows = Array.from({ length: 20_000 }, () => row([]))
     for (const codec of [messagePack(), json()]) {
       const { b } = await cluster.group<unknown>({ codec, maxValueBytes: 50_000 })
-      for (const value of [graph, rows, [new Map(), graph], [new Map(), rows], { toJSON: () => graph }]) {
-        reads = 0
+      for (const value of [graph, rows, [new Map(), graph], [new Map(), rows]]) {
         expect(await rejection(b.set(key, value))).to.be.instanceOf(ValueTooLargeError)
-        expect(reads).to.be.below(3_000)
+          .with.property('bytes').below(110_000)
       }
     }
-    const { b } = await cluster.group<unknown>({})
-    reads = 0
+    const [{ b }, asJson] = [await cluster.group<unknown>({}), await cluster.group<unknown>({ codec: json() })]
     expect(await rejection(b.set(key, [new Map(), graph]))).to.be.instanceOf(ValueTooLargeError)
-    expect(reads).to.be.below(300)
+    expect(await rejection(asJson.b.set(key, { toJSON: () => graph }))).to.be.instanceOf(ValueTooLargeError)
   })
 
   const codecs: Array<[name: string, codec: Codec<unknown>, valueOf: (digits: string) => unknown]> = [

@@ -11,7 +11,7 @@ const cache = { cluster: 'nestjs-shop', secret, discovery: [host()], listen: ['1
 
 @Module({
   imports: [
-    ...CACHE === 'off' ? [] : [GroupcacheModule.forRoot(cache)],
+    ...CACHE === 'off' ? [] : [GroupcacheModule.forRoot({ ...cache, classes: [Product, Seller] })],
     TypeOrmModule.forRoot({ type: 'postgres', url, entities: [Product, Seller], logging: ['query'] }),
     TypeOrmModule.forFeature([Product])
   ],

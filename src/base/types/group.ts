@@ -370,7 +370,7 @@ export interface GroupOptions<V> {
   hot?: false | HotOptions | undefined
   /**
    * How values are serialized: {@link messagePack}, {@link json}, {@link bytes}, or a codec of your own. A function
-   * wraps the default codec: it receives that codec with the group's `classes`, and returns one that has a `format`.
+   * wraps the default codec: it receives that codec with the listed `classes`, and returns one that has a `format`.
    *
    * @default messagePack()
    * @see docs/values.md#compressing-values
@@ -381,11 +381,10 @@ export interface GroupOptions<V> {
    */
   codec?: Codec<V> | ((inner: Codec<V>) => Codec<V>) | undefined
   /**
-   * Classes whose instances come back as instances, wherever they are in a value. List those that have `toJSON`, and
-   * those in values that you `set`, including subclasses. Other instances keep their classes without this option.
+   * Classes whose instances are cached, wherever they are in a value, in addition to the `classes` of the cache. List
+   * subclasses too. A result with any other instance goes only to its own caller, and `set` refuses such a value.
    *
-   * It needs the default codec, or a function that wraps it. Members share values only if they list classes of the same
-   * names.
+   * The option needs the default codec, or a function that wraps it. Members share each value whose classes both list.
    *
    * @default none
    * @see docs/values.md#listing-classes

@@ -350,6 +350,18 @@ export interface GroupcacheInit {
    */
   maxWriteWait?: Duration | undefined
   /**
+   * Classes whose instances are cached, in all groups that have the default codec or wrap it. A group's own `classes`
+   * are added.
+   *
+   * @default none
+   * @see docs/values.md#listing-classes
+   * @example
+   * class Money { cents = 0 }
+   *
+   * await createGroupcache({ cluster: 'shop', classes: [Money] })
+   */
+  classes?: GroupOptions<unknown>['classes']
+  /**
    * Makes this member a store, which keeps values of every group that any member has, and needs no code for them. If a
    * value is missing, a member that asks for it and has the loader loads it, once for the cluster. A store's `weight`
    * cannot be 0.

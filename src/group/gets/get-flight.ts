@@ -7,9 +7,9 @@ import type { MakeOffer } from '../turns/offer.ts'
 
 /**
  * A caller joins only flights of its own kind. A 'plain' flight only asks for a value. The callers of the other kinds
- * can make the value, and each kind is named after its purpose; for 'learn' see class-learner.ts.
+ * can make the value, and each kind is named after its purpose.
  */
-export type GetKind = 'plain' | 'make' | 'renew' | 'lock' | 'learn'
+export type GetKind = 'plain' | 'make' | 'renew' | 'lock'
 
 export class GetFlight extends Flight<GetKind> {
   /** Its outcome counts in the group's statistics. */

@@ -185,7 +185,7 @@ export class GetServer<V> {
     { bytes, ttl, tags }: Content,
     mayKeep: boolean,
     isPopular = false,
-    format = this.group.encoder.format
+    format = this.group.encoder.formatOf(bytes)
   ): Value {
     return { bytes, ttl, tags, format, mayKeep, isPopular, loadTime: undefined, age: undefined }
   }

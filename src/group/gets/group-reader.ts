@@ -18,7 +18,6 @@ import { DEFAULT_HEDGE, MAX_BATCH_KEYS } from '../../util/constants.ts'
 import { MAX_COPY_TTL } from '../../util/time-windows.ts'
 import { currentDependencies, noteRead, type Recorder } from '../tags/dependencies.ts'
 import { Batch, reportHit, type BatchReader, type GetReport, type WaitOptions } from './batch.ts'
-import { ClassLearner, classVariantOf } from './class-learner.ts'
 import { withoutLoader, type GetAttempt } from './failover.ts'
 import { NOTHING, type OnResult } from '../flights.ts'
 import { Gathering } from '../turns/gathering.ts'
@@ -41,7 +40,6 @@ const SLOW_CLOCK = 0.999
 
 export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
   readonly group: GroupState<V>
-  readonly learner: ClassLearner<V>
   readonly retries: Retries<V>
   private readonly loads: Loads<V>
   private readonly makers: Makers<V>
@@ -57,7 +55,6 @@ export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
     this.group = group
     this.loads = loads
     this.makers = new Makers(group, loads.loader)
-    this.learner = new ClassLearner(group, this.makers)
     this.retries = new Retries(group, this)
   }
 
@@ -74,7 +71,7 @@ export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
   /**
    * Counts a get of a valid key, and looks it up in memory.
    * @param dependencies - those of the load that makes the get
-   * @param canMake - the caller can make the value, so it takes none whose class this process has yet to learn
+   * @param canMake - see {@link Versions.variantFor}
    * @throws NotStartedError | CodecError
    */
   lookUp (key: string, now: number, dependencies: Recorder | undefined, canMake = false): V | typeof MISS {
@@ -89,7 +86,6 @@ export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
     let value
     try {
       value = memory.get(key, now, isWatched, canMake)
-      if (value !== MISS && memory.hitLacksClass && canMake) value = this.getWithOwnClasses(now, isWatched)
     } catch (cause) {
       throw new CodecError({ action: 'decode', ...group.subject(key), cause })
     }
@@ -105,15 +101,6 @@ export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
       if (!group.isMemoized) this.loads.refresh(memory.hitKey)
     } else if (isWatched) noteRead(reads, dependencies, key, { tags: memory.hitTags })
     return value
-  }
-
-  /** Looks for a variant in memory, after a hit whose value lacks a class. */
-  private getWithOwnClasses (now: number, isWatched: boolean): V | typeof MISS {
-    const { memory } = this.group
-    const held = memory.peek(memory.hitKey, now, 'servable')
-    const variant = held && classVariantOf(this.group, memory.hitKey, held.bytes)
-    const value = variant === undefined ? MISS : memory.get(variant, now, isWatched, true)
-    return value !== MISS && memory.hitLacksClass ? this.getWithOwnClasses(now, isWatched) : value
   }
 
   /** {@link lookUp} for a key whose set is in progress in this process. */
@@ -244,7 +231,7 @@ export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
     const { memory, encoder, settings: { hot } } = group
     const { bytes, ttl, tags, loadTime } = value
     if (loadTime !== undefined && loadTime > 0) group.times.took(loadTime)
-    if (value.format !== encoder.format && !encoder.acceptFormat(value.format)) {
+    if (value.format !== encoder.format && !encoder.isReadable(value.format, bytes)) {
       return { flight, err: new Error(`${member} has another \`codec\` or other \`classes\``), isFinal: true }
     }
     // Check the owner again. Otherwise:
@@ -256,7 +243,7 @@ export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
     let id, decoded
     try {
       id = isKept ? memory.put(key, value, now, 'copy', value.lease, flight.validUntil) : 0
-      decoded = memory.decode(key, bytes, id)
+      decoded = encoder.whyUnshared(bytes) === undefined ? memory.decode(key, bytes, id) : undefined
     } catch (cause) {
       if (id === undefined) {
         // there was no memory for the copy

@@ -50,8 +50,8 @@ export class LoadRun<V> {
   private took = 0
   /** This member has no earlier value of the first key, which stands for all keys. */
   readonly isNew: boolean
-  /** What the loader gets as `previous`. */
-  expired: LoadContext<V>['previous'] = undefined
+  /** Finds what the loader gets as `previous`. */
+  findExpired: (() => LoadContext<V>['previous']) | undefined = undefined
   /** Made only when the loader asks for its signal: a controller costs more than all the rest of a load. */
   private controller: AbortController | undefined = undefined
   /** What the loader has read from the cache, if the group inherits tags. All keys of the run inherit all of it. */
@@ -88,7 +88,7 @@ export class LoadRun<V> {
 
   get previous (): LoadContext<V>['previous'] {
     this.group.notePreviousRead()
-    return this.expired
+    return this.findExpired?.()
   }
 
   /**
@@ -172,7 +172,7 @@ export class LoadRun<V> {
     const { encoder, settings } = this.group
     const row = this.rows.get(plainKey(key)) as LoadedRow
     if (row.isError === true) throw new LoadError({ ...this.group.subject(key), cause: row.value })
-    const bytes = encoder.encode(key, row.value as V, true)
+    const { bytes, isShared } = encoder.encodeResult(key, row.value as V)
     const loaded = { key, tags: row.tags ?? NO_TAGS, version: this.version }
     const all = tagsOfLoaded(this.group, loaded, this.dependencies, this.keys.length)
     const tags = all ?? NO_TAGS
@@ -183,6 +183,7 @@ export class LoadRun<V> {
       const failedGroup = this.dependencies?.failedGroup
       if (failedGroup !== undefined) warnOfCaughtError(this.group.name, failedGroup)
     }
+    if (!isShared) return { bytes, ttl: 0, tags, isUncacheable: true, unshared: { value: row.value, ttl } }
     const decoded = encoder.decodesToItself(row.value) ? row.value : undefined
     return { bytes, ttl: jittered(ttl, this.jitter), tags, took: this.took, isUncacheable, id: 0, decoded }
   }

@@ -7,6 +7,7 @@ import { LoadError } from '../../base/errors.ts'
 import { isShortForm } from '../../base/long-keys.ts'
 import { lifetime, tagsOption } from '../../base/validation.ts'
 import { plainKey, suffixOf } from '../../base/variants.ts'
+import { MISS } from '../../memory/group-memory.ts'
 import { inNextRound } from '../../util/clock.ts'
 import { MAX_KEY_BYTES } from '../../util/constants.ts'
 import { BRIEF_TAG } from '../../util/reserved-tags.ts'
@@ -93,14 +94,17 @@ export class Loader<V> {
         // a value that was built from a stale one has to be built again, even if its own data in the database is
         // unchanged
         if (entry === undefined || entry.tags[0] === BRIEF_TAG) return make(context)
-        // the loader may return the previous value, which would then lose its classes for everybody
-        if (group.encoder.lacksClass(key, entry.bytes)) return make(context)
         if (group.versions.variantFor(key, entry.tags, true) !== undefined) return make(context)
-        run.expired = {
-          age: entry.age,
-          get value () {
-            run.reuse(row, entry.tags)
-            return decodeResult(group, key, entry)
+        let decoded: V | typeof MISS | undefined
+        run.findExpired = () => {
+          const value = decoded ??= decodeResult(group, key, entry)
+          if (value === MISS) return undefined
+          return {
+            age: entry.age,
+            get value () {
+              run.reuse(row, entry.tags)
+              return value
+            }
           }
         }
         return make(context)

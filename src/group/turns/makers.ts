@@ -159,6 +159,7 @@ export class Makers<V> {
       run.settle(stale, isOwn ? new Unshared(candidate, undefined, err, failures) : err)
       return
     }
+    if (made.unshared !== undefined && make !== undefined) made.unshared.maker = maker
     if (run.isUnshared || made === NOTHING) turn.release()
     else if (grantor === undefined) void this.settle(turn, made)
     else await this.deliver(run, turn, grantor, made)
@@ -167,7 +168,7 @@ export class Makers<V> {
   }
 
   private settle (turn: Turn, made: FlightResult): ReturnType<Turn['settle']> {
-    return turn.settle(Object.assign(made, { format: this.group.encoder.format }))
+    return turn.settle(Object.assign(made, { format: this.group.encoder.formatOf(made.bytes) }))
   }
 
   /**

@@ -7,6 +7,7 @@ import { isValidKey } from '../../base/validation.ts'
 import { ofProcess } from '../../util/of-process.ts'
 import { warn } from '../../util/warnings.ts'
 import { isForWrap, mayBeFromWrap } from './cache-manager.ts'
+import { asData } from '../json-store.ts'
 import { Deleter } from './deleter.ts'
 import { openSharedGroup } from './shared-group.ts'
 import { takeCounted } from './wrap-reads.ts'
@@ -254,8 +255,9 @@ export class KeyvGroupcache extends EventEmitter {
     this.#noteMade(id, held)
     // a claim drops the value if the key was removed meanwhile: the value may have been made from old data
     const isClaimed = held !== undefined && held.isMade !== false
+    const data = asData(value)
     // not awaited, which would keep this call in memory meanwhile
-    return (isClaimed ? held.claim.set(value, options) : this.#group.set(id, value, options)).then(() => true)
+    return (isClaimed ? held.claim.set(data, options) : this.#group.set(id, data, options)).then(() => true)
   }
 
   #optionsOf (key: string, expiry: number | undefined): SetOptions {
@@ -285,7 +287,7 @@ export class KeyvGroupcache extends EventEmitter {
         this.#noteMade(id)
       }
     }
-    await Promise.all([...writes, steps?.setMany(Array.from(paced, ([id, { value }]) => [id, value]), id => {
+    await Promise.all([...writes, steps?.setMany(Array.from(paced, ([id, { value }]) => [id, asData(value)]), id => {
       const { key, ttl, expires } = paced.get(id) as KeyvEntry
       return this.#optionsOf(key, ttl ?? expires)
     })])

@@ -1,5 +1,6 @@
 // Next.js's `cacheHandler`: caches pages, and the responses of route handlers and of fetch.
 
+import { asData } from '../json-store.ts'
 import { buildOf, builtPage } from './build-output.ts'
 import { SECOND, clockOfNext, ttlOf } from './lifetimes.ts'
 import { findNext, shareLifetime } from './next-internals.ts'
@@ -88,7 +89,7 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
       const control = cacheControl ?? (revalidate === undefined || fetchCache ? undefined : { revalidate })
       await current()?.entries.set(
         await this.#id(key, fetchCache),
-        { value, lastModified: Date.now(), cacheControl: control },
+        { value: asData(value), lastModified: Date.now(), cacheControl: control },
         {
           ttl: ttlOf(control?.expire),
           tags: tagsOf({ value }),

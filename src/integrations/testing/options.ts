@@ -18,7 +18,7 @@ export type PartitionKind = 'refused' | 'silent'
 export interface TestMemberOptions extends Pick<
   GroupcacheOptions,
   'name' | 'weight' | 'store' | 'handOver' | 'rpc' | 'metrics' | 'privateKey' | 'maxBytes' | 'log' | 'quorum' |
-  'maxWriteWait' | 'enabled' | 'context' | 'scope'
+  'maxWriteWait' | 'enabled' | 'context' | 'scope' | 'classes'
 > {
   /**
    * Overrides the short timings that members have in tests. With a `preset`, it overrides that preset instead. It
@@ -80,7 +80,8 @@ export interface SettledOptions extends SignalOptions {
 }
 
 const SHARED_OPTIONS =
-  ['enabled', 'membership', 'quorum', 'maxWriteWait', 'rpc', 'handOver', 'maxBytes', 'log', 'context', 'scope'] as const
+  ['enabled', 'membership', 'quorum', 'maxWriteWait', 'rpc', 'handOver', 'maxBytes', 'log', 'context', 'scope',
+    'classes'] as const
 export const MEMBER_OPTIONS = ['name', 'weight', 'store', 'metrics', 'privateKey', ...SHARED_OPTIONS] as const
 /**
  * The shortest times that members may have: 2 · probeTimeout + suspicionMin has a lower bound; see

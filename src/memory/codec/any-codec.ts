@@ -3,6 +3,7 @@
 
 import { DEFAULT_FORMAT } from '../../util/constants.ts'
 import { bytes, formatOf, json } from './built-in.ts'
+import { familyOf } from './marks.ts'
 import { messagePack } from './message-pack.ts'
 import type { Codec } from '../../base/types/group.ts'
 
@@ -43,7 +44,7 @@ export class AnyCodec implements Codec<unknown> {
     this.#isDecided = true
     this.format = format
     this.#codec = [messagePack<unknown>(), json<unknown>(), bytes() as Codec<unknown>].find(
-      codec => formatOf(codec) === format
+      codec => formatOf(codec) === familyOf(format)
     )
   }
 

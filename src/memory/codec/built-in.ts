@@ -8,15 +8,12 @@ import { ofProcess } from '../../util/of-process.ts'
 import { measureJson } from './json-size.ts'
 import { SizeBudget } from './size-budget.ts'
 import type { Codec } from '../../base/types/group.ts'
-import type { ReportLoss } from './kinds.ts'
-import type { LearnedClasses } from './learned-classes.ts'
 
 /**
- * Like `encode`, but reports how instances of classes were converted, and throws once the budget is exceeded.
- * @param learns - unlisted instances keep their classes, if the codec can do that
- * @param key - that of the value, which no message may show
+ * Like `encode`, but throws once the budget is exceeded.
+ * @param key - the key of the value, which no message may show
  */
-type Encode<V> = (value: V, report: ReportLoss, budget: SizeBudget, learns?: boolean, key?: string) => Uint8Array
+type Encode<V> = (value: V, budget: SizeBudget, key?: string) => Uint8Array
 type Decode<V> = (bytes: Uint8Array) => V
 
 interface Traits {
@@ -25,11 +22,10 @@ interface Traits {
   readonly encode: Encode<never>
   /** The `decode` function, if its values share no memory with the encoded bytes. */
   readonly copyingDecode: unknown
-  readonly learned: LearnedClasses | undefined
 }
 
 /** Keyed by the `encode` function, so a codec whose `encode` was replaced no longer counts as built in. */
-const known = ofProcess('codecs', () => new WeakMap<object, Traits>())
+const known = ofProcess('codec traits', () => new WeakMap<object, Traits>())
 
 /** A codec's functions, which are only compared here. */
 interface Functions { readonly encode: object, readonly decode: object }
@@ -37,11 +33,9 @@ interface Functions { readonly encode: object, readonly decode: object }
 const traitsOf = (codec: Functions): Traits | undefined => known.get(codec.encode)
 
 /** Makes a built-in codec. It encodes each value into fresh memory, which saves a copy that takes as long again. */
-export function builtIn<V> (
-  format: string, { encode, decode, learned }: { encode: Encode<V>, decode: Decode<V>, learned?: LearnedClasses }
-): Codec<V> {
-  const codec = { encode: (value: V) => encode(value, () => {}, new SizeBudget()), decode }
-  known.set(codec.encode, { format, encode, copyingDecode: format === 'bytes' ? undefined : decode, learned })
+export function builtIn<V> (format: string, { encode, decode }: { encode: Encode<V>, decode: Decode<V> }): Codec<V> {
+  const codec = { encode: (value: V) => encode(value, new SizeBudget()), decode }
+  known.set(codec.encode, { format, encode, copyingDecode: format === 'bytes' ? undefined : decode })
   return codec
 }
 
@@ -49,7 +43,7 @@ export function builtIn<V> (
 export function markAs<C extends Functions> (codec: Functions, copy: C): C {
   const traits = traitsOf(codec)
   if (traits === undefined) return copy
-  known.set(copy.encode, { ...traits, copyingDecode: onlyReads(codec) && copy.decode, learned: undefined })
+  known.set(copy.encode, { ...traits, copyingDecode: onlyReads(codec) && copy.decode })
   return copy
 }
 
@@ -66,17 +60,9 @@ export function formatOf<V> (codec: Codec<V>): string {
   return traitsOf(codec)?.format ?? codec.format ?? ''
 }
 
-/** The classes that a codec has learned; undefined = it learns none. */
-export function learnedBy (codec: Functions): LearnedClasses | undefined {
-  return traitsOf(codec)?.learned
-}
-
-export function encodeWith<V> (
-  codec: Codec<V>, value: V, report: ReportLoss, budget: SizeBudget, learns: boolean, key?: string
-): Uint8Array {
+export function encodeWith<V> (codec: Codec<V>, value: V, budget: SizeBudget, key?: string): Uint8Array {
   const traits = traitsOf(codec)
-  if (traits === undefined) return codec.encode(value)
-  return (traits.encode as Encode<V>)(value, report, budget, learns && traits.learned !== undefined, key)
+  return traits === undefined ? codec.encode(value) : (traits.encode as Encode<V>)(value, budget, key)
 }
 
 /** Whether the encoded bytes fill their buffer, and nobody else holds it. */
@@ -110,7 +96,7 @@ export function bytes (): Codec<Uint8Array> {
   let pool = new ArrayBuffer(0)
   let used = POOL_BYTES
   return builtIn('bytes', {
-    encode (value, _report, budget) {
+    encode (value, budget) {
       if (!(value instanceof Uint8Array)) throw new TypeError(`expected a Uint8Array, got ${showType(value)}`)
       budget.spend(value.length)
       // not slice(): on a Buffer it shares the memory
@@ -150,7 +136,7 @@ export function bytes (): Codec<Uint8Array> {
  */
 export function json<V> (): Codec<V> {
   return builtIn('json', {
-    encode (value, _report, budget) {
+    encode (value, budget) {
       measureJson(value, budget)
       const text = JSON.stringify(value) as string | undefined
       if (text === undefined) throw new TypeError(`JSON has no form for ${typeof value}`)

@@ -6,22 +6,30 @@ export { messagePack } from './message-pack.ts'
 /** @internal */
 export { AnyCodec } from './any-codec.ts'
 /** @internal */
-export { encodeWith, formatOf, isFresh, learnedBy, markAs, onlyReads } from './built-in.ts'
+export { encodeWith, formatOf, isFresh, markAs, onlyReads } from './built-in.ts'
 /** @internal */
 export { unpackExactly } from './byte-order-mark.ts'
 /** @internal */
-export { adviceFor, classesOption, type Classes } from './classes.ts'
+export { Listing, classesOption, hasMinifiedName, isMadeOfProperties, type Classes } from './classes.ts'
 /** @internal */
-export { namesClasses, type LearnedClasses } from './learned-classes.ts'
+export { copyData } from './copy-data.ts'
+/** @internal */
+export { DATE_TIMES, builtInTypeOf, declaredTypeOf, isBuiltInData, isRawJson } from './data.ts'
+/** @internal */
+export {
+  familyOf, formatOfGroup, formatOfValue, hasMark, isOfDefaultCodec, unsharedBytes, whyUnshared, wrapKeepingMarks
+} from './marks.ts'
 /** @internal */
 export { messagePackWith } from './message-pack.ts'
 /** @internal */
 export { isPlainList } from './plain.ts'
 /** @internal */
+export { NotDataError, UnreadableError } from './refusals.ts'
+/** @internal */
+export { isSameData } from './same-data.ts'
+/** @internal */
 export { isScalar } from './scalars.ts'
 /** @internal */
 export { SizeBudget } from './size-budget.ts'
 /** @internal */
-export { copyData } from './copy-data.ts'
-/** @internal */
-export { builtInTypeOf, isBuiltInData } from './data.ts'
+export { copyTemporal, temporalNameOf, temporalStateOf } from './temporal.ts'

@@ -1,27 +1,24 @@
 // The default codec: MessagePack by msgpackr, with kinds of our own for what it has no form for.
 
 import { Packr, RESET_BUFFER_MODE, Unpackr } from 'msgpackr/pack'
-import { hash32 } from '../../ring/hash-ring.ts'
-import { DEFAULT_FORMAT } from '../../util/constants.ts'
 import { builtIn } from './built-in.ts'
-import { fromPlain, toPlain, type ReportLoss, type RoundTrip } from './kinds.ts'
-import { ClassTable, LearnedClasses } from './learned-classes.ts'
+import { Listing } from './classes.ts'
+import { KindReader } from './kind-reader.ts'
+import { KindWriter } from './kind-writer.ts'
 import { LONG_TEXT, packLongText, unpackLongText } from './long-text.ts'
+import { formatWith, signatureIn, withMark, withoutMark } from './marks.ts'
 import { isPlain, isPlainlyRead } from './plain.ts'
 import { RecordShapes } from './record-shapes.ts'
-import { SizeBudget } from './size-budget.ts'
-import { signatureOf, type Classes } from './classes.ts'
+import type { SizeBudget } from './size-budget.ts'
 import type { Codec } from '../../base/types/group.ts'
 
 const FIRST_BUFFER = 8 * 1024
 const MAX_KEPT_BUFFER = 64 * 1024
 
 /**
- * The default codec, which stores values as MessagePack. What `structuredClone` keeps comes back as it went in: plain
- * data, BigInts, Dates, Maps, Sets, Errors, regular expressions, typed arrays, circular references; Buffers and URLs as
- * well. An instance of a class comes back as the result of its `toJSON`. One without `toJSON` keeps its class if a
- * group's loader or function has returned it, and is otherwise a plain object with its data.
- * Anything that holds no data, like a function or a socket, fails with a CodecError that says where it is.
+ * The default codec, which stores built-in data as MessagePack: plain objects and arrays, BigInts, Dates, Temporal
+ * values, Maps, Sets, built-in errors, regular expressions, typed arrays, Buffers, URLs and circular references. In a
+ * group it also stores the instances of the listed `classes`. It refuses anything else, and says where that is.
  *
  * @privateRemarks msgpackr's references are off: a few hostile bytes could make a value that takes ages to walk.
  * @see docs/values.md
@@ -31,33 +28,28 @@ const MAX_KEPT_BUFFER = 64 * 1024
  * cache.group('users', { load, codec: messagePack<User>() })
  */
 export function messagePack<V> (): Codec<V> {
-  return messagePackWith(new Map())
+  return messagePackWith(new Listing())
 }
 
-/**
- * As {@link messagePack}, and restores the instances of some classes. Each set of classes is a format of its own: a
- * member that lacks a class can neither read its instances, nor pass off plain objects as instances.
- */
-export function messagePackWith<V> (classes: Classes): Codec<V> {
-  const format = classes.size === 0 ? DEFAULT_FORMAT : `classes ${hash32(signatureOf(classes))}`
+/** As {@link messagePack}, and restores the instances of some classes. */
+export function messagePackWith<V> (listing: Listing): Codec<V> {
   // with copyBuffers, and no extension of ours, a value shares no memory with its bytes
   const options = { mapsAsObjects: true, moreTypes: true, structuredClone: false, copyBuffers: true, useToJSON: false }
   const unpackr = new Unpackr(options)
-  const learned = new LearnedClasses()
   const shapes = new RecordShapes()
   // a process that only reads needs no encoder
   let packr: Packr | undefined
-  const encode = (value: V, report: ReportLoss, budget: SizeBudget, learns = false, key = ''): Uint8Array => {
+  const encode = (value: V, budget: SizeBudget, key = ''): Uint8Array => {
     // MessagePack's one-byte form of 48 to 57 is a digit in JSON: a member that reads JSON would take 53 for 5
     if (isDigit(value)) return Uint8Array.of(0xcc, value)
     if (isPlain(value, budget)) {
       return typeof value === 'string' && value.length >= LONG_TEXT ? packLongText(value) : pack(value)
     }
-    const table = learns ? new ClassTable(learned, key) : undefined
-    return pack(toPlain(value, classes, budget, report, roundTripWithin(budget, key), table, key))
+    budget.bytes = 0
+    const writer = new KindWriter(key, listing, budget)
+    const encoded = pack(writer.write(value))
+    return writer.needsMark ? withMark(encoded, listing.signature) : encoded
   }
-  const roundTripWithin = ({ limit }: SizeBudget, key: string): RoundTrip =>
-    (part, report) => decode(pack(toPlain(part, classes, new SizeBudget(limit), report, undefined, undefined, key)))
   const pack = (plain: unknown): Uint8Array => {
     packr ??= new Packr({ ...options, useRecords: shapes.isRecord })
     // copy the result, since the next value overwrites packr's buffer. Without that mode packr would return views of
@@ -77,10 +69,11 @@ export function messagePackWith<V> (classes: Classes): Codec<V> {
     return encoded
   }
   const decode = (bytes: Uint8Array): V => {
-    const value = unpackLongText(bytes) ?? unpack(unpackr, bytes)
-    return (isPlainlyRead(value) ? value : fromPlain(value, classes, learned)) as V
+    const signature = signatureIn(bytes)
+    const value = unpackLongText(bytes) ?? unpack(unpackr, signature === undefined ? bytes : withoutMark(bytes))
+    return (isPlainlyRead(value) ? value : new KindReader(listing.finderFor(signature)).read(value)) as V
   }
-  return builtIn(format, { encode, decode, learned })
+  return builtIn(formatWith(listing.ofGroup), { encode, decode })
 }
 
 /**

@@ -1,6 +1,8 @@
 // Recognises plain data, which msgpackr writes and reads as it is. Nearly all values are plain, which is why these
-// checks make no copy. kinds.ts converts the others.
+// checks make no copy. kind-writer.ts converts the others.
 
+import { types } from 'node:util'
+import { hasOnlyIndexes, oddityOf } from './data.ts'
 import type { SizeBudget } from './size-budget.ts'
 
 export const MAX_DEPTH = 500
@@ -43,21 +45,24 @@ export function isPlain (value: unknown, budget: SizeBudget, ancestors: object[]
   return typeof value !== 'function' && typeof value !== 'symbol' && !Object.is(value, -0)
 }
 
+interface Property { value?: unknown, enumerable: boolean, writable?: boolean }
+
 /** The last plain name at each position of an object. The rows of a list have the same, so they need no check. */
 const plainNames = new Array<string>(32).fill('')
 
 function isPlainObject (value: object, budget: SizeBudget, ancestors: object[]): boolean {
   const prototype: unknown = Object.getPrototypeOf(value)
-  if (prototype === Date.prototype || budget.reuse(value) !== undefined) return true
-  if (ancestors.length > MAX_DEPTH || ancestors.includes(value)) return false
+  if (prototype === Date.prototype) return Object.keys(value).length === 0
+  if (budget.reuse(value) !== undefined) return true
+  if (ancestors.length > MAX_DEPTH || ancestors.includes(value) || types.isProxy(value)) return false
   const before = budget.bytes
   ancestors.push(value)
-  if (prototype === Object.prototype || prototype === null) {
-    // the properties that it hides must not count
-    if ('toJSON' in value) return false
+  if (prototype === Object.prototype) {
     let position = 0
-    for (const name in value) {
-      const part = (value as Record<string, unknown>)[name]
+    for (const name of Object.getOwnPropertyNames(value)) {
+      const { value: part, enumerable, writable } = Object.getOwnPropertyDescriptor(value, name) as Property
+      // only a getter has no `writable`
+      if (!enumerable || writable === undefined) return false
       if (part !== undefined) budget.spend(name.length)
       if (name !== plainNames[position]) {
         if (name === '__proto__' || !isPlainText(name)) return false
@@ -66,16 +71,20 @@ function isPlainObject (value: object, budget: SizeBudget, ancestors: object[]):
       position = (position + 1) % plainNames.length
       if (!isPlain(part, budget, ancestors)) return false
     }
+    if (Object.getOwnPropertySymbols(value).length > 0) return false
   } else if (prototype === Array.prototype) {
     const array = value as unknown[]
     // ends at the first hole, of which there may be billions
     for (let i = 0; i < array.length; i++) if (!(i in array && isPlain(array[i], budget, ancestors))) return false
-    // finds named properties without making a string of each index, as Object.keys would
-    if (Object.values(array).length !== array.length) return false
+    if (!hasOnlyIndexes(array)) return false
   } else if (prototype === Set.prototype) {
     for (const part of value as Set<unknown>) if (!isPlain(part, budget, ancestors)) return false
-  } else if (prototype === RegExp.prototype || !WHOLE.has(prototype)) return false
-  else budget.spend((value as Partial<ArrayBuffer>).byteLength ?? 0)
+    if (Reflect.ownKeys(value).length > 0) return false
+  } else if (!ArrayBuffer.isView(value) || !WHOLE.has(prototype)) return false
+  else {
+    budget.spend(value.byteLength)
+    if (oddityOf(value, 'View') !== undefined) return false
+  }
   ancestors.pop()
   budget.remember(value, value, before)
   return true

@@ -1,5 +1,7 @@
 // Recognises the common classes that stand for a single value, without importing their packages.
 
+import { temporalNameOf } from './temporal.ts'
+
 interface Marks {
   [Symbol.toStringTag]?: unknown
   _bsontype?: unknown
@@ -15,9 +17,5 @@ export function isScalar (value: Marks): boolean {
   if (value._bsontype !== undefined) return IMPLIED_SUBTYPES.includes(value.sub_type)
   // decimal.js, big.js and bignumber.js name the sign and the exponent alike
   if (typeof value.toFixed === 'function') return 's' in value && 'e' in value
-  return value[Symbol.toStringTag] === 'URL' || isTemporal(value)
-}
-
-export function isTemporal (value: Marks): boolean {
-  return String(value[Symbol.toStringTag]).startsWith('Temporal.')
+  return value[Symbol.toStringTag] === 'URL' || temporalNameOf(value) !== undefined
 }

@@ -36,8 +36,8 @@ export async function restoreGroup (init: SavedValuesInit, restoring: Restoring)
     const mayTake = await init.mayTake()
     if (isStopped()) return
     const elapsed = clock.now() - writtenAt
-    const values = (records as Array<[string, Uint8Array, number, number, string[], number?]>)
-      .map(([key, bytes, old, age, tags, ttl = old]) => ({
+    const values = (records as Array<[string, Uint8Array, number, number, string[], number?, number?]>)
+      .map(([key, bytes, first, age, tags, second = first, ttl = second]) => ({
         key,
         bytes,
         ttl: ttl - elapsed,

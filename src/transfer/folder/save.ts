@@ -1,6 +1,7 @@
 // Writes the values and the shutdown record of a process that stops.
 
 import { messageOf } from '../../base/errors.ts'
+import { hasMark } from '../../memory/codec/index.ts'
 import { isFull } from './disk.ts'
 import { ABOUT, endedName, fileOf, nextNumber, partName } from './names.ts'
 import { SealedWriter } from './sealed-file.ts'
@@ -43,7 +44,10 @@ export async function saveRun (init: SavedValuesInit, saving: Saving, isRetry = 
         await file.add(groups.get(group)?.format)
       }
       const before = file.size
-      const written = file.add([value.key, value.bytes, value.ttl, value.age, value.tags])
+      // the previous release cannot read a marked value, and finds it expired
+      const written = file.add(hasMark(value.bytes)
+        ? [value.key, value.bytes, 0, value.age, value.tags, 0, value.ttl]
+        : [value.key, value.bytes, value.ttl, value.age, value.tags])
       bytes += file.size - before
       if (written !== undefined) await written
     }

@@ -14,61 +14,67 @@ import { leaveOut } from '../../support/leave-out.ts'
 import { startPrivateMariadb } from '../../support/private-mariadb.ts'
 import { rejection } from '../../support/thrown.ts'
 import { until } from '../../support/until.ts'
+import type { TestClusterOptions } from '../../../src/integrations/testing/index.ts'
 import type { Registry } from 'prom-client'
 
 interface Mysql {
   createConnection (options: object): {
-    query (sql: string, done: (err: Error | null, rows: unknown, fields: Array<{ name: string }>) => void): void
+    query (sql: string, done: (err: Error | null, rows: unknown) => void): void
     destroy (): void
   }
 }
 
+type Postgres = (options: object) => { unsafe (sql: string, values: unknown[]): Promise<object[]>, end (): Promise<void> }
+
 const ADA = { id: 1, name: 'Ada 🦉', born: new Date('1815-12-10T12:00Z'), photo: Buffer.from('PNG') }
 
 /** Loads a value at one member, and reads it at both, often enough that it is kept decoded. */
-async function cached<T> (load: () => T | Promise<T>): Promise<T> {
-  const cluster = await testCluster(2)
+async function cached<T> (load: () => T | Promise<T>, classes: TestClusterOptions['classes'] = []): Promise<T> {
+  const cluster = await testCluster(2, { classes })
   const groups = cluster.group<T>('g', { load, loadLocallyOnLoadError: false })
   const values: T[] = []
   for (let i = 0; i < 6; i++) for (const group of groups) values.push(await group.get(cluster.keyOwnedBy(1)))
   for (const value of values) expect(value).to.deep.equal(values[0])
+  expect(groups[1]?.stats().loads, 'loads').to.equal(1)
   return values[0] as T
 }
 
 describe('the cache', () => {
-  const { require } = usePackages('mysql@2', 'mysql2@3', '@hapi/boom@10', 'pino@10', '@prometheus-io/client@0')
+  const { require } = usePackages('mysql@2', 'mysql2@3', 'postgres@3', '@hapi/boom@10', 'pino@10', '@prometheus-io/client@0')
   afterEach(stopClusters)
 
-  it('keeps the whole result of a query by pg', async function () {
+  it('keeps the rows of pg and postgres.js', async function () {
     const server = await startPrivatePostgres().catch((err: Error) => leaveOut(this, err.message))
     const pool = new pg.Pool({ connectionString: server.url })
+    const host = decodeURIComponent(new URL(server.url).host)
+    const postgres = require<Postgres>('postgres')({ host, user: 'shop', database: 'postgres' })
     const sql = `SELECT $1::int id, $2::text AS name, $3::timestamptz born, $4::bytea photo,
-      interval '1 day 2 hours' span, '{1,2}'::int[] list, '{"a": [1]}'::jsonb doc`
-    const query = (): Promise<pg.QueryResult> => pool.query(sql, Object.values(ADA))
-    const [result, { rows }] = await Promise.all([cached(query), query()])
-      .finally(() => pool.end().then(() => server.stop()))
-    expect(rows[0]).to.deep.include({ ...ADA, list: [1, 2], doc: { a: [1] } })
-    // the interval is an instance
-    expect(result).to.deep.include({ rowCount: 1, rows })
+      '{1,2}'::int[] list, '{"a": [1]}'::jsonb doc`
+    try {
+      const values = Object.values(ADA)
+      for (const query of [async () => (await pool.query<object>(sql, values)).rows, () => postgres.unsafe(sql, values)]) {
+        expect(await cached(query)).to.deep.equal([{ ...ADA, list: [1, 2], doc: { a: [1] } }])
+      }
+    } finally {
+      await Promise.all([pool.end(), postgres.end()]).finally(() => server.stop())
+    }
   })
 
   for (const driver of ['mysql', 'mysql2']) {
-    it(`keeps the rows and the column names of a query by ${driver}`, async function () {
+    it(`keeps the rows of a query by ${driver}`, async function () {
       const server = await startPrivateMariadb() ?? leaveOut(this, 'not installed: mariadb-server-core')
       const options = { socketPath: server.socketPath, timezone: 'Z', charset: 'utf8mb4' }
       const connection = require<Mysql>(driver).createConnection(options)
       const sql = "SELECT 1 id, 'Ada 🦉' name, TIMESTAMP '1815-12-10 12:00:00' born, BINARY 'PNG' photo"
-      const query = promisify<[unknown, Array<{ name: string }>]>(done => {
-        connection.query(sql, (err, ...result) => { done(err, result) })
-      })
-      const [rows, fields] = await cached(() => query()).finally(() => { connection.destroy(); return server.stop() })
-      expect([rows, fields.map(({ name }) => name)]).to.deep.equal([[ADA], Object.keys(ADA)])
+      const query = promisify<unknown>(done => { connection.query(sql, done) })
+      const rows = await cached(() => query()).finally(() => { connection.destroy(); return server.stop() })
+      expect(rows).to.deep.equal([ADA])
     })
   }
 
-  it('keeps the values of bson and decimal.js as their toJSON() returns them', async () => {
+  it('keeps the listed values of bson and decimal.js', async () => {
     const values = [new ObjectId(), new UUID(), new Decimal('12.30'), new Decimal128('1.5'), new Binary(), Long.ONE]
-    expect(await cached(() => values)).to.deep.equal(JSON.parse(JSON.stringify(values)))
+    expect(await cached(() => values, [ObjectId, UUID, Decimal, Decimal128, Binary, Long])).to.deep.equal(values)
   })
 
   it('keeps the response of a Boom error that a loader throws at another member', async () => {

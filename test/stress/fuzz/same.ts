@@ -1,5 +1,4 @@
-// Whether a value came back from a codec as it went in, but for what is said of it: an instance of a class is an object
-// with its data then, and what has no prototype has that of an object.
+// Whether a value came back from a codec as it went in.
 
 /** @param around - what is being compared: a value may be in itself */
 export function isSame (a: unknown, b: unknown, around: readonly unknown[] = []): boolean {

@@ -345,7 +345,7 @@ export class FillsRun {
     // a full cache would not keep the replica, so no read would show it
     const putReplica = memory.putReplica.bind(memory)
     memory.putReplica = (key, content, ...rest) => {
-      const { born } = this.#sources[memory.decode(key, content.bytes).source] as Source
+      const { born } = this.#sources[(memory.decode(key, content.bytes) as Versioned).source] as Source
       const later = this.#sources.filter(write => write.key === key && write.begin > born)
       if (later.some(({ complete }) => complete < this.#now)) this.#fail(`removed replica: ${key} is back`, name)
       putReplica(key, content, ...rest)

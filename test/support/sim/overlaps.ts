@@ -320,7 +320,7 @@ export class OverlapsRun {
           const what = `${node.name} drops ${name} ${key} at ${this.#now.toFixed(2)}`
           this.#trace.add(what, memory.roleOf(key))
           if (entry === undefined) continue
-          const [value, at] = [memory.decode(key, entry.bytes), this.#now]
+          const [value, at] = [memory.decode(key, entry.bytes) as Versioned, this.#now]
           this.#drops.push(() => { this.#lose(this.#history.checkDrop(name, value, at), what) })
         }
       } else if (!isNew && node.membership.self.weight > 0) {

@@ -7,6 +7,8 @@ import { Encoder } from '../../../src/group/encoder.ts'
 import { groupSettings } from '../../../src/group/settings.ts'
 import type { Codec } from '../../../src/index.ts'
 
+const { classes } = groupSettings({})
+
 describe('what a codec encodes', () => {
   it('is not copied again if a built-in codec has allocated it', () => {
     for (const [codec, value] of [
@@ -14,7 +16,7 @@ describe('what a codec encodes', () => {
       [messagePack(), 'x'.repeat(10_000)]
     ] as Array<[Codec<unknown>, unknown]>) {
       expect(isFresh(codec, codec.encode(value))).to.equal(true)
-      const cached = new Encoder('g', { codec, maxValueBytes: 1e9 }).encode('k', value)
+      const cached = new Encoder('g', { codec, classes, maxValueBytes: 1e9 }).encode('k', value)
       expect(cached).to.deep.equal(codec.encode(value))
       expect(cached.byteLength).to.equal(cached.buffer.byteLength)
     }
@@ -25,7 +27,7 @@ describe('what a codec encodes', () => {
     }
     const own = new Uint8Array(8)
     expect(
-      new Encoder('g', { codec: builtIn('own', { encode: () => own, decode: () => '' }), maxValueBytes: 8 }).encode(
+      new Encoder('g', { codec: builtIn('own', { encode: () => own, decode: () => '' }), classes, maxValueBytes: 8 }).encode(
         'k',
         ''
       )
@@ -34,7 +36,7 @@ describe('what a codec encodes', () => {
 
   it('is unaffected by later writes to the caller\'s buffer', () => {
     const value = new Uint8Array([1, 2, 3])
-    const cached = new Encoder('g', { codec: bytes(), maxValueBytes: 10 }).encode('k', value)
+    const cached = new Encoder('g', { codec: bytes(), classes, maxValueBytes: 10 }).encode('k', value)
     value.fill(9)
     expect([...cached]).to.deep.equal([1, 2, 3])
   })
@@ -47,7 +49,7 @@ describe('what a codec encodes', () => {
     assigned.encode = () => one
     for (const each of [reusing, wrapping, assigned] as Array<Codec<unknown>>) {
       const { codec } = groupSettings({ load: () => 'v', codec: each })
-      const cached = new Encoder('g', { codec, maxValueBytes: 10 }).encode('k', 'v')
+      const cached = new Encoder('g', { codec, classes, maxValueBytes: 10 }).encode('k', 'v')
       one[0] = 7
       expect(cached[0]).to.equal(1)
       one[0] = 1
@@ -56,7 +58,7 @@ describe('what a codec encodes', () => {
       load: () => 'v',
       codec: builtIn('own', { encode: () => one.subarray(0, 2), decode: () => '' })
     })
-    const cached = new Encoder('g', { codec, maxValueBytes: 10 }).encode('k', 'v')
+    const cached = new Encoder('g', { codec, classes, maxValueBytes: 10 }).encode('k', 'v')
     expect([cached.byteLength, cached.buffer.byteLength]).to.deep.equal([2, 2])
     expect(isFresh(bytes(), new Uint8Array(new ArrayBuffer(8), 0, 4))).to.equal(false)
   })

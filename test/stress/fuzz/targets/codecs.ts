@@ -42,7 +42,7 @@ export const decoding: Target<Uint8Array> = {
   generate: random => random.way<Uint8Array>(
     [5, () => packed(random)],
     [2, () => mutated(packed(random), random, packed(random))],
-    [2, () => mutated(tried(['TypeError'], () => codec.encode(aValue(random)))?.value ?? GOOD_BYTES, random)],
+    [2, () => mutated(tried(['NotDataError'], () => codec.encode(aValue(random)))?.value ?? GOOD_BYTES, random)],
     [1, () => random.bytes(random.size(60))]
   ),
   run: encoded => decoded(codec, encoded, { value: GOOD, encoded: GOOD_BYTES })

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
-import { freeze, shareDates as shareDatesOf } from '../../../../src/memory/freeze.ts'
+import { freeze, shareDates } from '../../../../src/memory/freeze.ts'
 
 describe('freeze()', () => {
   it('says when a value, or some part of it, cannot be frozen', () => {
@@ -22,7 +22,6 @@ describe('freeze()', () => {
 })
 
 describe('shareDates()', () => {
-  const shareDates = (value: unknown): unknown => shareDatesOf(value, () => false)
   const make = (): { rows: Array<{ id: number, at: Date, span: [Date, string] }> } => ({
     rows: [1, 2].map(id => ({ id, at: new Date(id), span: [new Date(0), 'x'] }))
   })

@@ -1,7 +1,7 @@
 // Compares two decoded values, and says where they differ without showing any of their data.
 
-import { isDeepStrictEqual } from 'node:util'
-import { shownName } from './shown-names.ts'
+import { isSameData } from '../memory/codec/index.ts'
+import { shownName } from '../util/shown-names.ts'
 
 /**
  * The order of an object's properties does not count.
@@ -9,7 +9,7 @@ import { shownName } from './shown-names.ts'
  * @returns a path such as `items[2].price`; '' if the values differ as a whole; undefined if they are equal
  */
 export function firstDifference (a: unknown, b: unknown, key = ''): string | undefined {
-  return isDeepStrictEqual(a, b) ? undefined : (pathIn(a, b, key, new Set()) ?? '').replace(/^\./, '')
+  return isSameData(a, b) ? undefined : (pathIn(a, b, key, new Set()) ?? '').replace(/^\./, '')
 }
 
 /** Descends into two values that differ. @returns undefined if that only leads back to an object in `visited` */
@@ -19,7 +19,7 @@ function pathIn (a: unknown, b: unknown, key: string, visited: Set<unknown>): st
   visited.add(a)
   let isCircular = false
   for (const name of new Set([...Object.keys(a), ...Object.keys(b)])) {
-    if (Object.hasOwn(a, name) === Object.hasOwn(b, name) && isDeepStrictEqual(a[name], b[name])) continue
+    if (Object.hasOwn(a, name) === Object.hasOwn(b, name) && isSameData(a[name], b[name])) continue
     const rest = pathIn(a[name], b[name], key, visited)
     if (rest !== undefined) return (Array.isArray(a) ? `[${name}]` : `.${shownName(name, key)}`) + rest
     isCircular = true
