@@ -303,6 +303,7 @@ export class EntryTable<V> {
     }
     // encoders and the network hand out views, which keep larger buffers alive
     const { buffer } = value.length === value.buffer.byteLength ? value : new Uint8Array(value)
+    // Bun can detach the buffer despite this; see isDetached()
     markAsUntransferable(buffer)
     setIn(this.longValue, slot, new Uint8Array(buffer))
   }
