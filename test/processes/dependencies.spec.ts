@@ -3,8 +3,8 @@
 
 import { expect } from 'chai'
 import { execFile } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { argumentsOf } from '../support/program.ts'
 import { warnUnpatched } from '../../src/transport/patches/internals.ts'
 import { until } from '../support/until.ts'
 
@@ -12,7 +12,7 @@ describe('the dependencies', () => {
   it('cause no warning in the tested versions', async function () {
     this.timeout(300_000)
     const { stdout, stderr } = await promisify(execFile)(process.execPath, [
-      ...argumentsOf(new URL('../support/two-members.ts', import.meta.url))
+      fileURLToPath(new URL('../support/two-members.ts', import.meta.url))
     ])
     expect([stdout.trim(), stderr]).to.deep.equal(['well', ''])
   })

@@ -7,13 +7,12 @@ import { fileURLToPath } from 'node:url'
 import { IpcCalls, type Answer } from '../support/ipc-calls.ts'
 import { leaveOut } from '../support/leave-out.ts'
 import { Lan, obstacle, type Host } from '../support/namespaces.ts'
-import { argumentsOf } from '../support/program.ts'
 import { buildReleased, hasReleased } from '../support/released.ts'
 import { rejection } from '../support/thrown.ts'
 import { until } from '../support/until.ts'
 
 const ENTRY = new URL('../../dist/index.js', import.meta.url)
-const MEMBER = argumentsOf(new URL('../support/lan-member.ts', import.meta.url))
+const MEMBER = fileURLToPath(new URL('../support/lan-member.ts', import.meta.url))
 const PRODUCTION = { NODE_ENV: 'production' }
 
 interface Member { <T = void>(call: string, ...args: unknown[]): Promise<T> }
@@ -25,7 +24,7 @@ describe('processes with default options', function () {
   let a: Host, b: Host
 
   function run ({ namespace }: Host, env: object = {}, entry = ENTRY): Member {
-    const child = spawn('ip', ['netns', 'exec', namespace, process.execPath, ...MEMBER, entry.href], {
+    const child = spawn('ip', ['netns', 'exec', namespace, process.execPath, MEMBER, entry.href], {
       env: { PATH: process.env.PATH, ...env }, stdio: ['ignore', 'inherit', 'inherit', 'ipc']
     })
     const calls = new IpcCalls(namespace, (message, onSent) => child.send(message, onSent))

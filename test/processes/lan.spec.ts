@@ -3,12 +3,12 @@
 import { expect } from 'chai'
 import { execFile } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
+import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { Lan, obstacle } from '../support/namespaces.ts'
 import { until } from '../support/until.ts'
 import { WorkerProcess, endWorkers } from '../support/worker-process.ts'
 import { leaveOut } from '../support/leave-out.ts'
-import { argumentsOf } from '../support/program.ts'
 import type { Host } from '../support/namespaces.ts'
 
 describe('three hosts on a LAN', function () {
@@ -68,10 +68,10 @@ describe('three hosts on a LAN', function () {
       listen: [`/ip4/${host.address}/tcp/0`],
       loadDelay: 1
     })
-    const script = argumentsOf(new URL('../support/unref-script.ts', import.meta.url))
+    const script = fileURLToPath(new URL('../support/unref-script.ts', import.meta.url))
     const { stdout } = await promisify(execFile)(
       'ip',
-      ['netns', 'exec', other.namespace, process.execPath, ...script, cluster, 'mdns', other.address],
+      ['netns', 'exec', other.namespace, process.execPath, script, cluster, 'mdns', other.address],
       { timeout: 25_000 }
     )
     expect(stdout).to.equal('8 values')

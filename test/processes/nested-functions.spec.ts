@@ -3,9 +3,9 @@
 import { fork, type ChildProcess } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
+import { fileURLToPath } from 'node:url'
 import { GraphModel, type GraphMember, type Release } from '../support/function-graph.ts'
 import { IpcCalls, type Answer } from '../support/ipc-calls.ts'
-import { program } from '../support/program.ts'
 import { SEED } from '../support/seeds.ts'
 import { until } from '../support/until.ts'
 
@@ -25,8 +25,8 @@ describe('a graph of nested functions in real processes', function () {
 
     async function start (release: Release): Promise<void> {
       const seeds = await Promise.all(running.map(({ calls }) => calls.call('address', [])))
-      const { file, flags } = program(new URL('../support/function-graph-worker.ts', import.meta.url))
-      const child = fork(file, [cluster, String(release), ...seeds], { execArgv: [...flags] })
+      const file = fileURLToPath(new URL('../support/function-graph-worker.ts', import.meta.url))
+      const child = fork(file, [cluster, String(release), ...seeds], { execArgv: [] })
       const calls = new IpcCalls(`release ${release}`, (message, onSent) => child.send(message, onSent))
       children.push(child)
       child.on('message', (answer: Answer) => { calls.onAnswer(answer) })

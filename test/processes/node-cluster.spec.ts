@@ -8,8 +8,8 @@ import { once } from 'node:events'
 import { promisify } from 'node:util'
 import { leaveOut } from '../support/leave-out.ts'
 import { Lan, obstacle } from '../support/namespaces.ts'
-import { argumentsOf, program } from '../support/program.ts'
 import type { Worker } from 'node:cluster'
+import { fileURLToPath } from 'node:url'
 
 const WORKER = new URL('../support/cluster-worker.ts', import.meta.url)
 const PRIMARY = new URL('../support/cluster-of-workers.ts', import.meta.url)
@@ -28,8 +28,8 @@ describe('workers of node:cluster', function () {
   })
 
   it('find each other through host(), each with a port of its own, and end when they stop', async () => {
-    const { file, flags } = program(WORKER)
-    nodeCluster.setupPrimary({ exec: file, execArgv: [...flags], args: [randomUUID(), '4'] })
+    const file = fileURLToPath(WORKER)
+    nodeCluster.setupPrimary({ exec: file, execArgv: [], args: [randomUUID(), '4'] })
     workers = Array.from({ length: 4 }, () => nodeCluster.fork())
     const told = await Promise.all(workers.map(async worker => {
       const [message] = await Promise.race([
@@ -63,7 +63,7 @@ describe('workers of node:cluster', function () {
           'exec',
           namespace,
           process.execPath,
-          ...argumentsOf(PRIMARY),
+          fileURLToPath(PRIMARY),
           randomUUID(),
           listen,
           '3'

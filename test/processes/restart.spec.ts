@@ -7,8 +7,7 @@ import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { pathToFileURL } from 'node:url'
-import { program } from '../support/program.ts'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { until } from '../support/until.ts'
 import { endWorkers, startWorkers } from '../support/worker-process.ts'
 import type { WorkerOptions, WorkerProcess } from '../support/worker-process.ts'
@@ -63,12 +62,12 @@ describe('values in a folder, with real processes', function () {
   })
 
   it('survive a restart by `node --watch`', async () => {
-    const { flags, file } = program(new URL('../support/watched.ts', import.meta.url))
+    const file = fileURLToPath(new URL('../support/watched.ts', import.meta.url))
     const main = join(folder, 'main.mjs')
     const save = (expected: number): Promise<void> =>
       writeFile(main, `process.env.EXPECTED = ${expected}\nawait import(${JSON.stringify(pathToFileURL(file).href)})\n`)
     await save(0)
-    const watching = spawn(process.execPath, ['--watch', ...flags, main], {
+    const watching = spawn(process.execPath, ['--watch', main], {
       env: { ...process.env, FOLDER: folder, KEYS: String(KEYS.length) },
       stdio: ['ignore', 'pipe', 'inherit']
     })

@@ -2,13 +2,13 @@
 
 import { expect } from 'chai'
 import { spawnSync } from 'node:child_process'
-import { argumentsOf } from '../support/program.ts'
+import { fileURLToPath } from 'node:url'
 
 /** Runs a script of test/support. @returns its output, and the signal or code with which it ended */
 function run (script: string, ...args: string[]): unknown[] {
-  const program = argumentsOf(new URL(`../support/${script}`, import.meta.url))
+  const program = fileURLToPath(new URL(`../support/${script}`, import.meta.url))
   const options = { encoding: 'utf8', timeout: 25_000, killSignal: 'SIGKILL' } as const
-  const { stdout, signal, status } = spawnSync(process.execPath, [...program, ...args], options)
+  const { stdout, signal, status } = spawnSync(process.execPath, [program, ...args], options)
   return [stdout, signal ?? status]
 }
 

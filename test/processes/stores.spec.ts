@@ -5,10 +5,10 @@ import { fork } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { endServed, serve } from '../support/cli.ts'
-import { program } from '../support/program.ts'
 import { until } from '../support/until.ts'
 import { WorkerProcess, endWorkers } from '../support/worker-process.ts'
 import type { Readable } from 'node:stream'
+import { fileURLToPath } from 'node:url'
 
 const KEYS = Array.from({ length: 10_000 }, (_, i) => `user:${i}`)
 /** Milliseconds; some tens on an idle machine. */
@@ -96,10 +96,10 @@ describe('two stores, and three applications of weight 0 without an open port', 
   })
 
   it('exit on SIGINT even if an IPC listener is open, as under PM2', async () => {
-    const { flags, file } = program(new URL('../../src/integrations/cli/main.ts', import.meta.url))
+    const file = fileURLToPath(new URL('../../src/integrations/cli/main.ts', import.meta.url))
     const listens = 'data:text/javascript,process.on("message", () => {})'
     const store = fork(file, ['store', '--cluster', randomUUID(), '--discovery', 'none'], {
-      execArgv: [...flags, '--import', listens],
+      execArgv: ['--import', listens],
       stdio: ['ignore', 'pipe', 'inherit', 'ipc']
     })
     await once(store.stdout as Readable, 'data')

@@ -3,19 +3,19 @@
 import { expect } from 'chai'
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
+import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { host } from '../../src/index.ts'
 import { addressOf, startNode, stopNodes } from '../support/nodes.ts'
-import { argumentsOf } from '../support/program.ts'
 
 const LOOPBACK = '127.0.0.1'
 
 describe('a process whose cache was unref()ed', () => {
   afterEach(stopNodes)
 
-  const script = argumentsOf(new URL('../support/unref-script.ts', import.meta.url))
+  const script = fileURLToPath(new URL('../support/unref-script.ts', import.meta.url))
   const run = async (...args: string[]): Promise<string> =>
-    (await promisify(execFile)(process.execPath, [...script, ...args], { timeout: 25_000 })).stdout
+    (await promisify(execFile)(process.execPath, [script, ...args], { timeout: 25_000 })).stdout
 
   it('finishes its gets, and then exits by itself', async () => {
     const cluster = `unref-${process.pid}`

@@ -2,12 +2,12 @@
 
 import { expect } from 'chai'
 import { spawnSync } from 'node:child_process'
-import { argumentsOf } from '../support/program.ts'
+import { fileURLToPath } from 'node:url'
 
 function endOf (listener: string): [string, number | string | null] {
-  const script = argumentsOf(new URL('../support/unstorage-script.ts', import.meta.url))
+  const script = fileURLToPath(new URL('../support/unstorage-script.ts', import.meta.url))
   const { stdout, status, signal } =
-    spawnSync(process.execPath, [...script, listener], { encoding: 'utf8', timeout: 25_000, killSignal: 'SIGKILL' })
+    spawnSync(process.execPath, [script, listener], { encoding: 'utf8', timeout: 25_000, killSignal: 'SIGKILL' })
   return [stdout.trim(), status ?? signal]
 }
 

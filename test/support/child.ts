@@ -1,7 +1,6 @@
 // A process of a test and the calls that it answers, whatever these are: the parent's side and the process's own.
 
 import { fork } from 'node:child_process'
-import { program } from './program.ts'
 import type { ChildProcess } from 'node:child_process'
 
 /**
@@ -39,10 +38,9 @@ export class Child<C> {
 
   constructor ({ name, script, args = [], flags = [], onTold }: ChildInit) {
     this.name = name
-    const started = program(script)
-    this.#child = fork(started.file, args, {
+    this.#child = fork(script, args, {
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
-      execArgv: [...flags, ...started.flags],
+      execArgv: [...flags],
       serialization: 'advanced'
     })
     this.#child.stderr?.on('data', chunk => { this.#stderr = (this.#stderr + String(chunk)).slice(-4_000) })

@@ -4,11 +4,11 @@ import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { run } from '../../src/integrations/cli/run.ts'
-import { argumentsOf } from './program.ts'
 import type { Shell } from '../../src/integrations/cli/command.ts'
 import type { ChildProcess } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
 
-const MAIN = argumentsOf(new URL('../../src/integrations/cli/main.ts', import.meta.url))
+const MAIN = fileURLToPath(new URL('../../src/integrations/cli/main.ts', import.meta.url))
 const running = new Set<ChildProcess>()
 
 export interface Outcome { code: number, out: string, err: string }
@@ -43,7 +43,7 @@ export function cli (args: readonly string[], env: Record<string, string> = {}):
   return new Promise(resolve => {
     execFile(
       process.execPath,
-      [...MAIN, ...args],
+      [MAIN, ...args],
       { env: environment(env), timeout: 60_000, killSignal: 'SIGKILL' },
       (err, out, stderr) => {
         resolve({ code: err === null ? 0 : typeof err.code === 'number' ? err.code : -1, out, err: stderr })
@@ -80,7 +80,7 @@ export async function serve (
   const child = spawn(
     process.execPath,
     [
-      ...MAIN,
+      MAIN,
       verb,
       '--name',
       name,

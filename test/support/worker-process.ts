@@ -4,8 +4,8 @@ import { fork, spawn } from 'node:child_process'
 import { systemClock } from '../../src/util/clock.ts'
 import { steadyTime } from '../../src/integrations/testing/steady-clock.ts'
 import { IpcCalls } from './ipc-calls.ts'
-import { argumentsOf, program } from './program.ts'
 import type { ChildProcess } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
 import type { GroupcacheOptions, GroupOptions, GroupStats } from '../../src/index.ts'
 import type { FailedRead, Read, Update, UpdateKind } from './history.ts'
 import type { Answer } from './ipc-calls.ts'
@@ -110,9 +110,9 @@ export class WorkerProcess {
       process.env.WORKER_STDERR === 'inherit' ? 'inherit' : 'pipe',
       'ipc'
     ]
-    const { flags, file } = program(WORKER)
+    const file = fileURLToPath(WORKER)
     this.#child = namespace === undefined
-      ? fork(file, { stdio, execArgv: [...flags] })
+      ? fork(file, { stdio, execArgv: [] })
       : spawn(
         'ip',
         [
@@ -121,7 +121,7 @@ export class WorkerProcess {
           namespace,
           ...bootId === undefined ? [] : ['sh', '-c', AS_MACHINE, bootId],
           process.execPath,
-          ...argumentsOf(WORKER)
+          fileURLToPath(WORKER)
         ],
         { stdio }
       )

@@ -6,7 +6,7 @@
 import { expect } from 'chai'
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { program } from '../../support/program.ts'
+import { fileURLToPath } from 'node:url'
 
 const MIB = 1024 * 1024
 const LIMIT = 64
@@ -21,8 +21,8 @@ describe('forty groups', () => {
     'however many values they ask for', async function () {
     this.timeout(300_000)
     const args = ['--groups', '40', '--mib', String(LIMIT), '--gets', '200000', '--run', 'node|string']
-    const { file, flags } = program(new URL('../../../bench/memory.ts', import.meta.url))
-    const child = fork(file, args, { execArgv: [...flags] })
+    const file = fileURLToPath(new URL('../../../bench/memory.ts', import.meta.url))
+    const child = fork(file, args, { execArgv: [] })
     const [{ growth, items, loads }] = await once(child, 'message') as [
       { growth: number, items: number, loads: number }
     ]

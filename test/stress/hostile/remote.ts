@@ -1,7 +1,6 @@
 // A process that answers calls over IPC: the parent's end, and the child's.
 
 import { fork } from 'node:child_process'
-import { program } from '../../support/program.ts'
 import type { ChildProcess } from 'node:child_process'
 
 // what a process can be asked to do is an interface of functions, whatever they take
@@ -21,10 +20,9 @@ export class Remote<C extends Methods<C>> {
 
   constructor (name: string, file: string, env: NodeJS.ProcessEnv = {}, execArgv: readonly string[] = []) {
     this.name = name
-    const started = program(new URL(file, import.meta.url))
-    this.#child = fork(started.file, {
+    this.#child = fork(new URL(file, import.meta.url), {
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
-      execArgv: [...started.flags, '--expose-gc', ...execArgv],
+      execArgv: ['--expose-gc', ...execArgv],
       env: { ...process.env, DEBUG_COLORS: '0', ...env }
     })
     let rest = ''
