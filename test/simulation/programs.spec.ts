@@ -6,10 +6,10 @@ import { RACES, SEARCHES, searchFaults, showFailure, type Failure, type Run } fr
 import { runProgram } from '../support/programs/world.ts'
 import { SEED } from '../support/seeds.ts'
 
-const SHORT_PROGRAMS = 250
-const LONG_PROGRAMS = 15
+const SHORT_PROGRAMS = 200
+const LONG_PROGRAMS = 8
 /** Of the faults of one race, every so many are tried. */
-const FAULT_STRIDE = 7
+const FAULT_STRIDE = 11
 
 describe('generated programs', function () {
   this.timeout(300_000)

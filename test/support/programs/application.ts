@@ -1,11 +1,11 @@
-// The application that each process of a generated program runs: cached rows, and functions that are built from them.
+// The application that each process of a generated program runs: cached rows, and the pages of pages.ts.
 // Its methods make a call of the public API, and record it in the history.
 
-import { AsyncLocalStorage } from 'node:async_hooks'
 import { sleep } from '../virtual-time.ts'
-import type { Group, GroupOptions, StandaloneGroupcache } from '../../../src/index.ts'
+import { PAGES, tenants, transactions, type PageName } from './pages.ts'
+import type { Group, GroupOptions, Memoized, SetOptions, StandaloneGroupcache } from '../../../src/index.ts'
 import type { Call, History, Result } from './history.ts'
-import type { Read, Transaction, Value, Write } from './model.ts'
+import type { Read, Value, Write } from './model.ts'
 
 /** The ways to cache a row. */
 export const KINDS = ['memoize', 'load', 'loadMany', 'getOrSet', 'getOrSet, detached', 'claim', 'set'] as const
@@ -16,53 +16,66 @@ export interface Setup {
   readonly copies: 1 | 2
   /** Whether processes keep local copies. */
   readonly isHot: boolean
+  /** Whether rows never expire. */
+  readonly isEndless: boolean
 }
 
 /** A string is another spelling of the number. */
 export type Id = number | string
 
-export const ROW_TTL = 60_000
+export interface ApplicationInit {
+  readonly cache: StandaloneGroupcache
+  readonly history: History
+  readonly setup: Setup
+  readonly release: string
+  /** A script defines no functions or loaders, and only names the group of rows. */
+  readonly isScript: boolean
+  /** The rows that the database lacks. */
+  readonly deleted: Set<string>
+}
+
+/** The name of a value with so many tags that the removal of any tag may drop it. */
+export const ANY_TAG = 'any tag'
+
+const ROW_TTL = 60_000
 const PAGE_TTL = 3_600_000
 /** The most milliseconds that a query takes. */
 const QUERY_TIME = 12
-
-/** Where the application's database client finds its transaction. */
-export const transactions = new AsyncLocalStorage<Transaction>()
-
-export type Page = 'page' | 'list' | 'site' | 'catalogue' | 'rate'
-
-/** The memoized functions that are built from rows. Each reads through `read`, which records the parts of its result. */
-const PAGES: Record<Page, (app: Application, read: (part: Promise<Value>) => Promise<void>) => Promise<unknown>> = {
-  page: (app, read) => read(app.row(7)),
-  list: (app, read) => Promise.all([read(app.row('7')), read(app.row(8))]),
-  site: (app, read) => read(app.page('page')),
-  catalogue: (app, read) => Promise.all(Array.from({ length: 12 }, (_, id) => read(app.row(id)))),
-  // no write concerns it
-  rate: async () => {}
-}
 
 export class Application {
   readonly cache: StandaloneGroupcache
   readonly history: History
   readonly setup: Setup
+  readonly deleted: Set<string>
   readonly rows: Group<Result, undefined>
   /** Whether the process has met the cluster. Until then it may repeat the others' queries. */
   hasJoined = false
   /** The process has stopped or was killed, so what its code still does means nothing. */
   hasEnded = false
-  readonly #getRow: (id: Id) => Promise<Result | undefined>
-  readonly #pages = new Map<Page, () => Promise<Result>>()
+  readonly #release: string
+  readonly #rowTtl: number
+  readonly #memoizedRow: Memoized<[Id], Result> | undefined
+  /** A build that refuses an option fails only the programs that use the function. */
+  readonly #pages = new Map<PageName, () => Memoized<[], Result>>()
 
-  /** @param hasFunctions - false for a script, which only names the group of rows */
-  constructor (cache: StandaloneGroupcache, history: History, setup: Setup, hasFunctions: boolean) {
+  constructor ({ cache, history, setup, release, isScript, deleted }: ApplicationInit) {
     this.cache = cache
     this.history = history
     this.setup = setup
-    ;[this.rows, this.#getRow] = hasFunctions ? this.#defineRows() : [cache.group('row'), id => this.rows.get(this.key(id))]
-    if (!hasFunctions) return
-    for (const name of Object.keys(PAGES) as Page[]) {
-      this.#pages.set(name, cache.memoize(name, () => this.#render(name), { ttl: PAGE_TTL, context: 'none' }))
+    this.deleted = deleted
+    this.#release = release
+    this.#rowTtl = setup.isEndless ? Infinity : ROW_TTL
+    const options = { ttl: this.#rowTtl, copies: setup.copies, ...!setup.isHot && { hot: false as const } }
+    if (isScript) {
+      this.rows = cache.group('row')
+      return
     }
+    if (setup.kind === 'memoize') {
+      const tags = setup.hasTags ? { tags: (_: Result, id: Id) => this.tagsOf(id) } : {}
+      this.#memoizedRow = cache.memoize('row', (id: Id) => this.#query(id), { ...options, ...tags, context: 'none' })
+    }
+    this.rows = this.#memoizedRow?.group ?? cache.group<Result>('row', { ...options, ...this.#loader() })
+    for (const name of Object.keys(PAGES) as PageName[]) this.#definePage(name)
   }
 
   key (id: Id): string {
@@ -73,25 +86,33 @@ export class Application {
     return this.setup.hasTags ? [`tag:${id}`] : []
   }
 
-  callOf (id: Id, ttl = ROW_TTL): Call {
-    const isDetached = !['memoize', 'getOrSet'].includes(this.setup.kind)
-    return { call: `row(${this.key(id)})`, names: [`row:${id}`, 'rows', ...this.tagsOf(id)], ttl, isDetached }
+  memoized (name: PageName): Memoized<[], Result> {
+    return (this.#pages.get(name) as () => Memoized<[], Result>)()
   }
 
   // ---- reads ----
 
   /** Reads a row, by default as the setup's kind does. */
   row (id: Id, get = () => this.#getRow(id)): Promise<Value> {
-    return this.#read(this.callOf(id), get)
+    return this.#read(this.#rowCall(id), get)
   }
 
-  page (name: Page): Promise<Value> {
-    return this.#read(pageCall(name), this.#pages.get(name) as () => Promise<Result>)
+  /** Reads a row by its key, which misses if the group has no loader. */
+  get (id: Id): Promise<Value> {
+    return this.#read(this.#rowCall(id), () => this.rows.get(this.key(id)))
+  }
+
+  page (name: PageName): Promise<Value> {
+    return this.#read(this.#pageCall(name), async () => {
+      const result = await this.memoized(name)()
+      if (PAGES[name].shape?.isIntact(result) === false) this.history.fail(`${name}() returns a value of another type`)
+      return result
+    })
   }
 
   /** Reads a row from this process's memory, where it need not be. */
   peek (id: Id): void {
-    const read = this.history.beginRead(this.callOf(id).call, undefined)
+    const read = this.history.beginRead(this.#rowCall(id))
     const result = this.rows.peek(this.key(id))
     if (result !== undefined) this.history.checkResult(read, result)
     this.history.endRead(read)
@@ -99,100 +120,149 @@ export class Application {
 
   /** Asks whether a row is cached. */
   async ask (id: Id, isCached: (read: Read) => Promise<boolean>): Promise<void> {
-    const read = this.history.beginRead(this.callOf(id).call, undefined)
-    const hadJoined = this.hasJoined
-    const isPresent = await isCached(read)
-    if (isPresent) this.history.checkPresent(read)
-    else if (hadJoined) this.history.checkAbsent(read.call, 'misses')
-    this.history.endRead(read)
+    const { history, hasJoined } = this
+    const read = history.beginRead(this.#rowCall(id))
+    const isPresent = await isCached(read).finally(() => { history.endRead(read) })
+    if (this.hasEnded) return
+    if (isPresent) history.checkPresent(read)
+    else if (hasJoined) history.expectMiss(read)
   }
 
+  /** A function's failure is a value too, and has to be as current as any other. */
   async #read (call: Call, get: () => Promise<Result | undefined>): Promise<Value> {
     const { history, hasJoined } = this
-    const read = history.beginRead(call.call, transactions.getStore())
+    const read = history.beginRead(call, transactions.getStore())
+    const result = await get().catch(resultOfError).finally(() => { history.endRead(read) })
+    if (this.hasEnded) throw new Error('the process has ended')
+    if (result !== undefined) return history.checkResult(read, result)
+    if (hasJoined) history.expectMiss(read)
+    return history.valueOfMiss(call, read)
+  }
+
+  async #getRow (id: Id): Promise<Result | undefined> {
+    const { rows, setup: { kind } } = this
+    const [key, tags] = [this.key(id), this.tagsOf(id)]
+    if (kind === 'getOrSet') return rows.getOrSet(key, () => this.#query(id), { tags })
+    if (kind === 'getOrSet, detached') return rows.getOrSet(key, () => this.#query(id), { tags, context: 'none' })
+    if (kind !== 'claim') return this.#memoizedRow?.(id) ?? rows.get(key)
+    const claim = await rows.claim(key)
+    if ('value' in claim) return claim.value
     try {
-      const result = await get()
-      if (this.hasEnded) throw new Error('the process has ended')
-      if (result !== undefined) return history.checkResult(read, result)
-      if (hasJoined) history.checkAbsent(call.call, 'misses')
-      return history.addMiss(call, read)
+      const result = await this.#query(id)
+      await claim.set(result, { tags })
+      return result
     } finally {
-      history.endRead(read)
+      claim.release()
     }
   }
 
   // ---- writes ----
 
   /** Records a write of these names, which `work` makes. */
-  async write (names: string[], work: () => Promise<unknown>, fields: Partial<Write> = {}): Promise<void> {
+  async write (names: string[], work: (writes: Write[]) => Promise<unknown>, fields: Partial<Write> = {}): Promise<void> {
     const writes = names.map(name => this.history.beginWrite({ name, process: this, ...fields }))
     if (fields.isOptional !== true) transactions.getStore()?.writes.push(...writes)
-    await work()
+    await work(writes)
     if (!this.hasEnded) for (const write of writes) this.history.endWrite(write)
   }
 
-  /** Records the set of a row, which `work` makes. */
-  async set (id: Id, work: (result: Result) => Promise<unknown>, ttl = ROW_TTL): Promise<void> {
-    const value = this.history.beginSet(this.callOf(id, ttl), this)
-    const fields = { sets: value.call, spares: (other: Value) => other === value }
-    await this.write([`row:${id}`], () => work(this.history.resultOf(value)), fields)
-    if (!this.hasEnded) this.history.endValue(value, ttl)
+  /** Records the set of a row, which `work` makes. A set that rejects counts as a removal. */
+  async set (
+    id: Id,
+    options: SetOptions & { ttl?: number } = {},
+    work = (row: Result) => this.rows.set(this.key(id), row, { tags: this.tagsOf(id), ...options })
+  ): Promise<void> {
+    const { names, ttl, ...call } = this.#rowCall(id)
+    const more = options.tags === undefined ? [] : [...options.tags, ANY_TAG]
+    const value = this.history.beginSet({ ...call, names: [...names, ...more], ttl: options.ttl ?? ttl }, this)
+    await this.write([`row:${id}`], writes => work(this.history.resultOf(value)).catch((err: unknown) => {
+      for (const write of writes) write.sets = undefined
+      throw err
+    }), { sets: value.call, spares: other => other === value })
+    if (!this.hasEnded) this.history.endValue(value)
   }
 
   // ---- functions ----
 
-  #defineRows (): [Group<Result, undefined>, (id: Id) => Promise<Result | undefined>] {
-    const { cache, setup: { kind, copies, isHot } } = this
-    const options = { ttl: ROW_TTL, copies, ...!isHot && { hot: false as const } }
-    const query = (id: Id): Promise<Result> => this.#run(this.callOf(id), async () => {})
-    if (kind === 'memoize') {
-      const tags = this.setup.hasTags ? { tags: (_: Result, id: Id) => this.tagsOf(id) } : {}
-      const row = cache.memoize('row', query, { ...options, ...tags, context: 'none' })
-      return [row.group, row]
+  #rowCall (id: Id): Call {
+    const { kind } = this.setup
+    return {
+      call: `row(${this.key(id)})`,
+      names: [`row:${id}`, 'rows', ...this.tagsOf(id)],
+      ttl: this.#rowTtl,
+      release: kind === 'claim' ? undefined : this.#release,
+      isDetached: kind !== 'memoize' && kind !== 'getOrSet'
     }
-    const loaders: Partial<Record<Setup['kind'], GroupOptions<Result>>> = {
-      load: { load: (id, { setTags }) => { setTags(this.tagsOf(id)); return query(id) } },
-      loadMany: { loadMany: (ids, { setTags }) => Promise.all(ids.map(id => { setTags(id, this.tagsOf(id)); return query(id) })) }
-    }
-    const rows = cache.group<Result>('row', { ...options, ...loaders[kind] })
-    return [rows, async id => {
-      const [key, tags] = [this.key(id), this.tagsOf(id)]
-      if (kind === 'getOrSet') return rows.getOrSet(key, () => query(id), { tags })
-      if (kind === 'getOrSet, detached') return rows.getOrSet(key, () => query(id), { tags, context: 'none' })
-      if (kind !== 'claim') return rows.get(key)
-      const claim = await rows.claim(key)
-      if ('value' in claim) return claim.value
-      const result = await query(id)
-      await claim.set(result, { tags })
-      return result
-    }]
   }
 
-  #render (name: Page): Promise<Result> {
-    return this.#run(pageCall(name), value => PAGES[name](this, async part => { value.parts.push(await part) }))
+  #pageCall (name: PageName): Call {
+    const call = PAGES[name].isPerTenant === true ? `${name}() of ${tenants.getStore()}` : `${name}()`
+    return { call, names: [name], ttl: PAGE_TTL, release: this.#release }
+  }
+
+  #loader (): GroupOptions<Result> {
+    const load = (id: string, setTags: (tags: string[]) => void): Promise<Result> => {
+      setTags(this.tagsOf(id))
+      return this.#query(id)
+    }
+    if (this.setup.kind === 'load') return { load: (id, { setTags }) => load(id, setTags) }
+    if (this.setup.kind !== 'loadMany') return {}
+    return {
+      loadMany: (ids, { setTags }) =>
+        Promise.all(ids.map(id => load(id, tags => { setTags(id, tags) }).catch((err: Error) => err)))
+    }
+  }
+
+  #query (id: Id): Promise<Result> {
+    return this.#run(this.#rowCall(id), value => { value.hasFailed = this.deleted.has(String(id)) })
+  }
+
+  #definePage (name: PageName): void {
+    const { read, fails, shape, isUncached, options = { context: 'none' } } = PAGES[name]
+    const render = async (): Promise<Result> => {
+      const result = await this.#run(this.#pageCall(name), async value => {
+        if (isUncached === true) value.isKept = false
+        value.parts.push(...await Promise.all(await read(this)))
+        value.hasFailed = fails?.(value.parts, this) ?? value.parts.some(part => part.hasFailed)
+      })
+      return shape?.make(result) ?? result
+    }
+    try {
+      const page = this.cache.memoize(name, render, { ttl: PAGE_TTL, ...options })
+      this.#pages.set(name, () => page)
+    } catch (err) {
+      this.#pages.set(name, () => { throw err })
+    }
   }
 
   /** The body of every function: it makes a new value, and takes some time. */
-  async #run (call: Call, body: (value: Value) => Promise<unknown>): Promise<Result> {
+  async #run (call: Call, body: (value: Value) => unknown): Promise<Result> {
     const { history } = this
     const transaction = transactions.getStore()
-    // a function that could see the transaction's changes runs for the writer alone
-    const mayRunAgain = !this.hasJoined || (transaction !== undefined && call.call !== 'rate()')
-    if (!mayRunAgain) history.checkAbsent(call.call, 'runs')
+    // a write uses no cached value that has tags, because it may be about to remove them
+    if (this.hasJoined && !this.hasEnded && !(transaction !== undefined && this.setup.hasTags)) {
+      history.expectRun(call, transaction)
+    }
     const value = history.beginRun(call, transaction)
     const result = history.resultOf(value)
-    history.note(`${call.call} runs${transaction === undefined ? '' : ' in the transaction'}, and makes #${result.serial}`)
+    history.note(`  ${call.call} runs${transaction === undefined ? '' : ' in the transaction'}, and makes #${result.serial}`)
     try {
       await body(value)
       await sleep(Math.floor(Math.random() * QUERY_TIME))
     } finally {
       value.isKept &&= !this.hasEnded
-      history.endValue(value, call.ttl)
+      history.endValue(value)
     }
+    if (value.hasFailed) throw Object.assign(new Error(`not found, says #${result.serial}`), { status: 404 })
     return result
   }
 }
 
-function pageCall (name: Page): Call {
-  return { call: `${name}()`, names: [name], ttl: PAGE_TTL }
+/** @throws an error that no function has thrown */
+function resultOfError (err: unknown): Result {
+  for (let cause = err; cause instanceof Error; cause = cause.cause) {
+    const serial = /^not found, says #(\d+)/.exec(cause.message)?.[1]
+    if (serial !== undefined) return { serial: Number(serial) }
+  }
+  throw err
 }

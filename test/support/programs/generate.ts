@@ -3,16 +3,21 @@
 import * as fc from 'fast-check'
 import { KINDS, type Setup } from './application.ts'
 import { SMALL_LIMITS, type Limits } from './build.ts'
-import { type Actor, type Line, type Program } from './program.ts'
-import { stepsFor, type StepName } from './steps.ts'
+import { ACTORS, type Actor, type Line, type Program } from './program.ts'
+import { STEPS, stepsFor, type StepName } from './steps.ts'
 
-const SETUPS: Setup[] = KINDS.flatMap(kind => [false, true].map(hasTags => ({ kind, hasTags, copies: 1, isHot: true })))
+const SETUPS: Setup[] = KINDS.flatMap(kind => [false, true].map(hasTags => ({ kind, hasTags, copies: 1, isHot: true, isEndless: false })))
 const WARM_UP: Line[] = [['a', 'row(7)'], ['a', 'list()'], ['a', 'page()']]
 
 /** The ways to arrange two steps. */
 const ARRANGEMENTS: Array<(first: StepName, second: StepName) => Line[]> = [
   (first, second) => [['a', first], ['a', second]],
-  (first, second) => [['a', first, '&'], ['a', second]]
+  (first, second) => [['a', first, '&'], ['a', second]],
+  (first, second) => [['a', 'begin'], ['a', first], ['a', second], ['a', 'commit']],
+  (first, second) => [['a', 'begin'], ['a', first], ['a', second], ['a', 'rollback']],
+  (first, second) => [['a', 'begin'], ['a', first], ['a2', second], ['a', 'commit']],
+  (first, second) => [['a', first], ['newcomer', second]],
+  (first, second) => [['a', first], ['script', second]]
 ]
 
 /** Every write, followed by every read or write, in each arrangement and setup, in a cold cache and in a warm one. */
@@ -61,7 +66,8 @@ const anySetup = fc.record<Setup>({
   kind: fc.constantFrom('memoize', 'memoize', ...KINDS),
   hasTags: fc.boolean(),
   copies: fc.constantFrom(1, 2),
-  isHot: fc.constantFrom(true, true, true, false)
+  isHot: fc.constantFrom(true, true, true, false),
+  isEndless: fc.constantFrom(false, false, true)
 })
 
 const anyLimits: fc.Arbitrary<Limits> = fc.oneof(
@@ -72,27 +78,26 @@ const anyLimits: fc.Arbitrary<Limits> = fc.oneof(
     { requiredKeys: [] })
 )
 
-const ANY_SETUP: Setup = { kind: 'memoize', hasTags: true, copies: 1, isHot: true }
-
 function anyStepOf (is: 'read' | 'write' | 'control'): fc.Arbitrary<StepName> {
-  return fc.constantFrom(...new Set([ANY_SETUP, ...SETUPS].flatMap(setup => stepsFor(setup, is))))
+  return fc.constantFrom(...(Object.keys(STEPS) as StepName[]).filter(name => STEPS[name].is === is))
 }
 
 const anyLine: fc.Arbitrary<Line> = fc.tuple(
   // most steps are those of one request, so that its transactions get long
-  fc.constantFrom<Actor>('a', 'a', 'a', 'a', 'b', 'c', 'a2'),
+  fc.constantFrom<Actor>('a', 'a', 'a', 'a', 'b', ...Object.keys(ACTORS) as Actor[]),
   fc.oneof(
     { withCrossShrink: true },
     { weight: 5, arbitrary: anyStepOf('read') },
     { weight: 4, arbitrary: anyStepOf('write') },
-    { weight: 2, arbitrary: anyStepOf('control') }
+    { weight: 2, arbitrary: anyStepOf('control') },
+    { weight: 1, arbitrary: fc.constant<StepName>('begin') }
   ),
   fc.constantFrom(true, true, false)
 ).map(([actor, step, isAwaited]) => isAwaited ? [actor, step] : [actor, step, '&'])
 
 export const anyProgram: fc.Arbitrary<Program> = fc.record({
   // shrunk first, because a program for one member runs ten times as fast
-  members: fc.constant(3),
+  members: fc.integer({ min: 1, max: 3 }),
   limits: anyLimits,
   lines: fc.array(anyLine, { maxLength: 60, size: 'max' }),
   setup: anySetup,

@@ -1,20 +1,16 @@
 // Records what a program does, and asks the model about each result and each query.
 
 import { systemClock } from '../../../src/util/clock.ts'
-import { EVERYTHING, Model, type Absence, type Read, type Transaction, type Value, type Write } from './model.ts'
+import { Lifetime } from './lifetime.ts'
+import { EVERYTHING, faultOfResult, isOverlooked, type Absence, type Read, type Value, type Write } from './model.ts'
 
 /** What the functions of a program return, and its sets store: the number of a value of the model. */
 export interface Result { readonly serial: number }
 
 /** A call of the application, as the model sees it. */
-export interface Call extends Pick<Value, 'call' | 'names' | 'isDetached'> {
+export interface Call extends Pick<Value, 'call' | 'names' | 'release' | 'isDetached'> {
   readonly ttl: number
 }
-
-/** A loaded value expires up to this share of its ttl earlier. */
-const JITTER = 0.1
-/** Milliseconds by which a lifetime may be off, because it begins when a message arrives. */
-const SLACK = 500
 
 export class History {
   readonly faults: string[] = []
@@ -26,11 +22,12 @@ export class History {
   ringChanges = 0
   /** The most milliseconds that news takes to reach all members. */
   travelTime = 0
-  readonly #model = new Model()
-  readonly #start = systemClock.now()
+  readonly #values: Value[] = []
+  readonly #writes: Write[] = []
   readonly #openReads = new Set<Read>()
   /** Whether a query was needless shows only when the earlier runs have ended, and their parts are known. */
-  readonly #absences: Absence[] = []
+  readonly #absences = new Map<Absence, 'runs' | 'misses'>()
+  readonly #start = systemClock.now()
   #moment = 0
 
   get time (): number {
@@ -48,65 +45,60 @@ export class History {
 
   // ---- values ----
 
-  /** Records the start of a function's run. */
-  beginRun (call: Call, transaction: Transaction | undefined): Value {
-    const begunAt = ++this.#moment
-    const earliestEnd = this.time + call.ttl * (1 - JITTER)
-    const soughtAt = this.#oldestRead(call.call)?.begunAt ?? begunAt
+  beginRun (call: Call, transaction: Value['transaction']): Value {
+    const soughtAt = this.#oldestRead(call)?.begunAt
     const isKept = transaction === undefined && this.ringChanges === 0
-    return this.#add({ ...call, begunAt, soughtAt, inPlaceAt: begunAt, transaction, isKept, earliestEnd })
+    return this.#addValue(call, { transaction, isKept, ...soughtAt !== undefined && { soughtAt } })
   }
 
   beginSet (call: Call, process: object): Value {
-    const earliestEnd = this.time + call.ttl - SLACK
-    const begunAt = ++this.#moment
-    return this.#add({ ...call, begunAt, soughtAt: begunAt, inPlaceAt: Infinity, setBy: process, isKept: true, earliestEnd })
+    return this.#addValue(call, { setBy: process, release: undefined, inPlaceAt: Infinity })
   }
 
   /** Records that a run has ended, or a set has resolved. */
-  endValue (value: Value, ttl: number): void {
+  endValue (value: Value): void {
     value.inPlaceAt = Math.min(value.inPlaceAt, ++this.#moment)
     value.storedBy = this.time + this.travelTime
-    value.latestEnd = this.time + ttl + SLACK
+    value.lifetime.start(this.time, value.parts.map(part => part.lifetime))
     if (value.setBy === undefined && this.ringChanges > 0) value.isKept = false
   }
 
-  /** Records a miss. A result that is built from it is outdated by a later write, as by that of a value. */
-  addMiss (call: Call, { begunAt }: Read): Value {
-    return this.#add({ ...call, begunAt, soughtAt: begunAt, inPlaceAt: ++this.#moment, isKept: true, earliestEnd: -Infinity })
+  /** Returns a value that stands for a miss, so that a later write outdates a result that is built from the miss. */
+  valueOfMiss ({ call, names }: Call, { begunAt }: Read): Value {
+    return this.#newValue({ call, names, ttl: Infinity, isDetached: true }, { begunAt, soughtAt: begunAt })
   }
 
-  /** Records that a touch may have given the values of a call a new lifetime. If it has found one, it has. */
+  /** Records that a touch may have given the values of a call a new lifetime. */
   touch (read: Read, ttl: number, hasFound: boolean): void {
-    const [earliest, latest] = [read.time + ttl - SLACK, this.time + ttl + SLACK]
-    for (const value of this.#servable(read)) {
-      const isCertain = hasFound && value.inPlaceAt < read.begunAt && value.latestEnd < Infinity && this.#isQuiet(read)
-      value.earliestEnd = isCertain ? earliest : Math.min(value.earliestEnd, earliest)
-      value.latestEnd = isCertain ? latest : Math.max(value.latestEnd, latest)
+    const isAlone = this.#writes.filter(write => write.resolvedAt > read.begunAt).length === 1
+    for (const { lifetime, storedBy, setBy, inPlaceAt } of this.#servable(read)) {
+      const wasThere = setBy === undefined ? storedBy < read.time : inPlaceAt < read.begunAt
+      lifetime.touch(read.time, this.time, ttl, hasFound && isAlone && wasThere)
     }
   }
 
   resultOf (value: Value): Result {
-    return { serial: this.#model.values.indexOf(value) }
+    return { serial: this.#values.indexOf(value) }
   }
 
-  /** For the trace: names the value that a step has returned. */
-  describe (returned: unknown): string {
-    const serial = this.#model.values.indexOf(returned as Value)
-    return serial < 0 ? '' : ` with #${serial}`
-  }
-
-  #add (fields: Omit<Value, 'parts' | 'storedBy' | 'latestEnd'>): Value {
-    const value = { ...fields, parts: [], storedBy: Infinity, latestEnd: Infinity }
-    this.#model.values.push(value)
+  #addValue (call: Call, fields: Partial<Value>): Value {
+    const value = this.#newValue(call, fields)
+    this.#values.push(value)
     return value
+  }
+
+  #newValue ({ ttl, ...call }: Call, fields: Partial<Value>): Value {
+    const now = ++this.#moment
+    const lifetime = new Lifetime(this.time, ttl, fields.setBy !== undefined)
+    const moments = { soughtAt: now, begunAt: now, inPlaceAt: now, storedBy: Infinity }
+    return { ...call, ...moments, lifetime, parts: [], isKept: true, hasFailed: false, ...fields }
   }
 
   // ---- writes ----
 
   beginWrite (fields: Omit<Write, 'calledAt' | 'resolvedAt' | 'liftedAt'>): Write {
     const write = { ...fields, calledAt: ++this.#moment, resolvedAt: Infinity, liftedAt: Infinity }
-    this.#model.writes.push(write)
+    this.#writes.push(write)
     return write
   }
 
@@ -121,10 +113,15 @@ export class History {
     return this.beginWrite({ name: EVERYTHING, isOptional: true, spares })
   }
 
+  /** Whether a write with this name has been called. */
+  hasWritten (name: string, before: number): boolean {
+    return this.#writes.some(write => write.name === name && write.isOptional !== true && write.calledAt < before)
+  }
+
   // ---- reads ----
 
-  beginRead (call: string, transaction: Transaction | undefined): Read {
-    const read = { call, transaction, begunAt: ++this.#moment, time: this.time }
+  beginRead ({ call, release }: Call, transaction?: Read['transaction']): Read {
+    const read = { call, release, transaction, begunAt: ++this.#moment, time: this.time }
     this.#openReads.add(read)
     return read
   }
@@ -133,50 +130,52 @@ export class History {
     this.#openReads.delete(read)
   }
 
-  /** Checks the result of a read. */
   checkResult (read: Read, result: Result): Value {
-    const value = this.#model.values[result.serial]
+    const value = this.#values[result.serial]
     if (value === undefined) throw new Error(`${read.call} returns ${JSON.stringify(result)}, which nobody has made`)
-    const fault = this.#model.faultOfResult(read, value)
-    if (fault !== undefined) this.fail(`${read.call} returns ${fault}`)
+    this.note(`  ${read.call} ${value.hasFailed ? 'throws' : 'returns'} #${result.serial}`)
+    const fault = faultOfResult(read, value, this.#writes)
+    if (fault !== undefined) this.fail(`${read.call} ${value.hasFailed ? 'throws' : 'returns'} ${fault}`)
     return value
   }
 
-  /** Checks an answer which says that a call has a value, without showing it. */
+  /** Checks an answer which says that a call has a value, without showing the value. */
   checkPresent (read: Read): void {
     if (this.#servable(read).length === 0) this.fail(`${read.call} is said to have a value, but can have none`)
   }
 
-  /** Notes that a function is about to run, or that a read has found nothing. */
-  checkAbsent (call: string, what: Absence['what']): void {
+  /** Call it before a function runs. A function that sees a transaction does not wait for another's run. */
+  expectRun (call: Call, transaction: Read['transaction']): void {
     const read = this.#oldestRead(call)
-    if (read !== undefined) this.#absences.push({ what, read, moment: ++this.#moment, time: this.time })
+    if (read !== undefined) this.#addAbsence({ ...read, transaction }, 'runs')
+  }
+
+  expectMiss (read: Read): void {
+    this.#addAbsence(read, 'misses')
   }
 
   /** Call it when the program has ended. */
   checkQueries (): void {
-    for (const absence of this.#absences) {
-      const { what, read, time } = absence
-      const kept = this.#model.findKept(absence)
-      if (kept === undefined) continue
-      this.note(`at ${time} ms, #${this.resultOf(kept).serial} had to be in the cache`)
-      this.fail(`${read.call} ${what} although its value was ${kept.setBy === undefined ? 'loaded' : 'set'}`)
+    for (const [absence, what] of this.#absences) {
+      const value = this.#values.find(value => isOverlooked(absence, value, this.#writes))
+      if (value === undefined) continue
+      this.note(`at ${absence.time} ms, #${this.resultOf(value).serial} had to be in the cache`)
+      this.fail(`${value.call} ${what} although its value was ${value.setBy === undefined ? 'loaded' : 'set'}`)
     }
   }
 
+  #addAbsence (read: Read, what: 'runs' | 'misses'): void {
+    const waits = what === 'runs' && read.transaction === undefined
+    const ownWrites = [...read.transaction?.writes ?? []]
+    this.#absences.set({ read, waits, ownWrites, foundAt: ++this.#moment, time: this.time }, what)
+  }
+
   /** The cache may have looked for a value as early as this read. */
-  #oldestRead (call: string): Read | undefined {
-    return this.#openReads.values().find(open => open.call === call)
+  #oldestRead ({ call, release }: Call): Read | undefined {
+    return this.#openReads.values().find(open => open.call === call && (open.release ?? release) === release)
   }
 
   #servable (read: Read): Value[] {
-    const outside = { ...read, transaction: undefined }
-    return this.#model.values.filter(value =>
-      value.earliestEnd > -Infinity && this.#model.faultOfResult(outside, value) === undefined)
-  }
-
-  /** Whether no other write has overlapped a touch. */
-  #isQuiet (touch: Read): boolean {
-    return this.#model.writes.filter(write => write.resolvedAt > touch.begunAt).length <= 1
+    return this.#values.filter(value => !value.hasFailed && faultOfResult(read, value, this.#writes) === undefined)
   }
 }

@@ -1,34 +1,37 @@
-// What a cache may do, in terms of the manual. It knows nothing of owners, copies or messages.
+// What a cache may do, in the terms of the manual. The model knows nothing of owners, copies or messages.
 //
 // Each run of a function, each set and each miss makes a value. A value has names (its key, group and tags), and parts:
-// the values that it has read. A write has one name. Moments are counted, so that no two are equal; times are in ms.
+// the values that it has read. A write has one name. Fields that end in "At" are moments, of which no two are equal.
 //
-//   Results: a read returns a value of its own call, which is neither outdated, expired nor private to another.
+//   Results: a read returns a value of its own call and release, which is not outdated, expired or uncommitted.
 //   Queries: a function runs, or a read misses, only if each earlier value of the call has a reason to be gone.
+
+import type { Lifetime } from './lifetime.ts'
 
 export interface Value {
   /** The call that it answers, in its exact spelling. */
   readonly call: string
   readonly names: readonly string[]
   readonly parts: Value[]
-  readonly begunAt: number
-  /** When the read began that has caused its run. */
-  readonly soughtAt: number
-  /** For a set, the moment at which it resolved. Before that, a write of another process may come first or second. */
-  inPlaceAt: number
+  readonly lifetime: Lifetime
+  /** The code that has made it. A value that was set has none. */
+  readonly release?: string | undefined
   /** The process that has set it. */
   readonly setBy?: object
   /** The transaction that its function could see. */
   readonly transaction?: Transaction | undefined
-  /** Whether its function runs outside its caller's transaction in any case, as a loader does. */
+  /** Its function runs outside its caller's transaction in any case, as a loader does. */
   readonly isDetached?: boolean
-  /** Whether the cache has to keep it. */
-  isKept: boolean
-  /** From this time on, its owner has it. */
+  /** When the read began that has caused its run. */
+  readonly soughtAt: number
+  readonly begunAt: number
+  /** When its set resolved; for a run, when that began. Until then, a write of another process may come first. */
+  inPlaceAt: number
+  /** The time from which its owner has it. */
   storedBy: number
-  /** It expires between these two times. */
-  earliestEnd: number
-  latestEnd: number
+  /** Whether the cache has to store it. */
+  isKept: boolean
+  hasFailed: boolean
 }
 
 export interface Write {
@@ -39,11 +42,13 @@ export interface Write {
   /** When every member knows that it has resolved. Until then, a member may decline to store what it loads. */
   liftedAt: number
   /** The call whose value it sets. */
-  readonly sets?: string
-  /** The values with that name that it leaves in place. */
+  sets?: string | undefined
+  /** The values with its name that it leaves in place. */
   readonly spares?: (value: Value) => boolean
   /** It may drop values, but promises nothing: a crash, for example. */
   readonly isOptional?: boolean
+  /** It has lost the async context of its transaction. */
+  readonly isLate?: boolean
 }
 
 /** The writes that a `cache.write` has made so far, with those of the ones around it. */
@@ -53,58 +58,59 @@ export interface Transaction {
 
 export interface Read {
   readonly call: string
+  /** Undefined for a reader without code. */
+  readonly release: string | undefined
+  readonly transaction: Transaction | undefined
   readonly begunAt: number
   readonly time: number
-  readonly transaction: Transaction | undefined
 }
 
-/** The moment and time at which a read has found no value. */
+/** A read has found no value. Unless it `waits`, it cannot see a run in progress. */
 export interface Absence {
-  readonly what: 'runs' | 'misses'
   readonly read: Read
-  readonly moment: number
+  readonly waits: boolean
+  /** The writes of the reader's transaction so far. */
+  readonly ownWrites: readonly Write[]
+  readonly foundAt: number
   readonly time: number
 }
 
 /** A name that every value has. */
 export const EVERYTHING = '*'
 
-export class Model {
-  readonly values: Value[] = []
-  readonly writes: Write[] = []
-
-  /** Says why a read must not return a value, if it must not. */
-  faultOfResult (read: Read, value: Value): string | undefined {
-    if (value.call !== read.call) return `the value of ${value.call}`
-    if (read.time > value.latestEnd) return 'an expired value'
-    for (const source of sourcesOf(value)) {
-      if (source.transaction !== undefined && source.transaction !== read.transaction) return 'an uncommitted value'
-      if (this.writes.some(write => write.resolvedAt < read.begunAt && outdates(write, source))) return 'an outdated value'
-      if (read.transaction?.writes.some(write => write.calledAt < read.begunAt && isBlindTo(write, source)) === true) {
-        return 'a value from outside its transaction'
-      }
-    }
-    return undefined
+/** Says why a read must not return a value, if it must not. */
+export function faultOfResult (read: Read, value: Value, writes: readonly Write[]): string | undefined {
+  if (value.call !== read.call) return `the value of ${value.call}`
+  if (read.time > value.lifetime.latestEnd) return 'an expired value'
+  const ownWrites = read.transaction?.writes.filter(write => write.calledAt < read.begunAt) ?? []
+  for (const source of sourcesOf(value)) {
+    if (!servesRelease(source, read)) return 'a value of another release'
+    if (source.transaction !== undefined && source.transaction !== read.transaction) return 'an uncommitted value'
+    if (writes.some(write => write.resolvedAt < read.begunAt && outdates(write, source))) return 'an outdated value'
+    if (ownWrites.some(write => isBlindTo(write, source))) return 'a value from outside its transaction'
   }
-
-  /** Finds a value that makes a run or a miss needless. */
-  findKept (absence: Absence): Value | undefined {
-    return this.values.find(value => value.call === absence.read.call && isAvailable(value, absence) &&
-      sourcesOf(value).every(source => source.isKept &&
-        !this.writes.some(write => write.calledAt < absence.moment && mayDrop(write, value, source))))
-  }
+  return undefined
 }
 
-/** A read that would run a function waits for a run in progress. Any other read sees only what has been stored. */
-function isAvailable (value: Value, { what, read, moment, time }: Absence): boolean {
-  if (time >= value.earliestEnd) return false
-  if (value.setBy !== undefined) return value.inPlaceAt < read.begunAt
-  return what === 'runs' ? value.begunAt < moment : value.storedBy < read.time
+/** Whether a value should have been found. */
+export function isOverlooked (absence: Absence, value: Value, writes: readonly Write[]): boolean {
+  const { read, waits, ownWrites, foundAt, time } = absence
+  const isThere = value.setBy !== undefined
+    ? value.inPlaceAt < read.begunAt
+    : waits ? value.begunAt < foundAt : value.storedBy < read.time
+  return value.call === read.call && value.isKept && isThere && time < value.lifetime.earliestEnd &&
+    sourcesOf(value).every(source => !source.hasFailed && servesRelease(source, read) &&
+      !ownWrites.some(write => reaches(write, source)) &&
+      !writes.some(write => write.calledAt < foundAt && mayDrop(write, value, source)))
 }
 
 /** The value, and all that it was built from. */
 function sourcesOf (value: Value): Value[] {
   return [value, ...value.parts.flatMap(sourcesOf)]
+}
+
+function servesRelease ({ release }: Value, read: Read): boolean {
+  return release === undefined || read.release === undefined || release === read.release
 }
 
 function reaches (write: Write, value: Value): boolean {
@@ -117,10 +123,10 @@ function outdates (write: Write, value: Value): boolean {
   return (value.setBy === write.process ? value.begunAt : value.inPlaceAt) < write.calledAt
 }
 
-/** A writer reads its own change: the value that it has set, or one whose function has seen the transaction since. */
+/** A writer reads its own change: a value that was set, or one whose function has seen the transaction since. */
 function isBlindTo (write: Write, value: Value): boolean {
-  if (!reaches(write, value) || value.isDetached === true || value.setBy !== undefined) return false
-  return value.transaction === undefined || value.begunAt < write.calledAt
+  if (!reaches(write, value) || write.isLate === true || value.isDetached === true) return false
+  return value.setBy === undefined && (value.transaction === undefined || value.begunAt < write.calledAt)
 }
 
 /** A write may drop what it reaches, and what was built from that, unless it was over before they were sought. */

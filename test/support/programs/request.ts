@@ -1,7 +1,8 @@
 // One request of a process: the async context of its steps, and its open transactions.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { transactions, type Application } from './application.ts'
+import { transactions } from './pages.ts'
+import type { Application } from './application.ts'
 import type { Transaction, Write } from './model.ts'
 import type { World } from './world.ts'
 
@@ -86,7 +87,7 @@ export class Request {
  * The end of a `cache.write` repeats its removals. It removes what it has set if it fails, and otherwise only the other
  * spellings of that call.
  */
-function repetitionOf ({ sets, ...write }: Write, how: 'commit' | 'rollback'): Write {
-  const isKept = sets !== undefined && how === 'commit'
-  return { ...write, ...isKept && { sets }, spares: value => isKept && value.call === sets }
+function repetitionOf (write: Write, how: 'commit' | 'rollback'): Write {
+  const sets = how === 'commit' ? write.sets : undefined
+  return { ...write, sets, spares: value => value.call === sets }
 }

@@ -1,62 +1,86 @@
 // The alphabet of the generated programs. A step that is added here is enumerated, drawn, shrunk and disturbed.
 
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { sleep } from '../virtual-time.ts'
-import { ROW_TTL, type Application, type Id, type Page, type Setup } from './application.ts'
+import { ANY_TAG, type Application, type Id, type Setup } from './application.ts'
+import { MANY_IDS, tenants, type PageName } from './pages.ts'
+import type { Write } from './model.ts'
 import type { Request } from './request.ts'
 
 export interface Step {
   /** A read is repeated in every process at the end. A control step is awaited, and runs outside any transaction. */
   readonly is: 'read' | 'write' | 'control'
-  /** Whether the step makes sense in a setup. Elsewhere it is left out. @default always */
-  readonly fits?: (setup: Setup) => boolean
-  /** A script has no functions, and leaves the step out. */
-  readonly needsFunctions?: boolean
   readonly run: (app: Application, request: Request) => unknown
+  /** Whether the step makes sense in a setup. Elsewhere it is left out. */
+  readonly fits: (setup: Setup) => boolean
+  /** Whether a script can take the step, although it has no functions or loaders. */
+  readonly fitsScript: (setup: Setup) => boolean
 }
 
-const MANY = Array.from({ length: 12 }, (_, id) => id)
+const DAY = 86_400_000
+const MANY_TAGS = MANY_IDS.map(id => `tag:${id}`)
 
+const outsideRequests = AsyncLocalStorage.snapshot()
+
+const always = (): boolean => true
+const never = (): boolean => false
 const hasSpellings = ({ kind }: Setup): boolean => kind === 'memoize'
 const hasTags = ({ hasTags }: Setup): boolean => hasTags
-/** A get by key runs the loader, or misses. */
-const readsByKey = ({ kind }: Setup): boolean => ['memoize', 'load', 'loadMany', 'set'].includes(kind)
+const hasLoader = ({ kind }: Setup): boolean => kind === 'load' || kind === 'loadMany'
+const hasNoLoader = (setup: Setup): boolean => !hasLoader(setup) && setup.kind !== 'memoize'
+const isNotMemoized = ({ kind }: Setup): boolean => kind !== 'memoize'
 /** A group that only `set` or claims fill does not pass on its keys. */
 const passesOnKeys = ({ kind }: Setup): boolean => kind !== 'set' && kind !== 'claim'
 
-function read (run: Step['run'], fits?: Step['fits']): Step {
-  return { is: 'read', needsFunctions: true, run, ...fits && { fits } }
+function read (run: Step['run'], fits: Step['fits'] = always): Step {
+  return { is: 'read', run, fits, fitsScript: hasNoLoader }
 }
 
-function page (name: Page): Step {
-  return read(app => app.page(name), passesOnKeys)
+function page (name: PageName, fits: Step['fits'] = always): Step {
+  return { ...read(app => app.page(name), setup => passesOnKeys(setup) && fits(setup)), fitsScript: never }
 }
 
-function write (run: Step['run'], fits?: Step['fits']): Step {
-  return { is: 'write', run, ...fits && { fits } }
-}
 
-function remove (id: Id, fits?: Step['fits']): Step {
-  return write(app => app.write([`row:${id}`], () => app.rows.remove(app.key(id))), fits)
-}
-
-function set (id: Id, ttl: number, fits?: Step['fits']): Step {
-  return write(app => app.set(id, row => app.rows.set(app.key(id), row, { ttl, tags: app.tagsOf(id) }), ttl), fits)
-}
-
-function touch (ttl: number): Step {
-  return write(app => app.ask(7, async read => {
-    const touching = Promise.withResolvers<boolean>()
-    await app.write(['row:7'], async () => {
-      const hasFound = await app.rows.touch(app.key(7), { ttl })
-      app.history.touch(read, ttl, hasFound)
-      touching.resolve(hasFound)
-    }, { isOptional: true, spares: value => value.call === read.call })
-    return touching.promise
-  }))
+function write (run: Step['run'], fits: Step['fits'] = always): Step {
+  return { is: 'write', run, fits, fitsScript: always }
 }
 
 function control (run: Step['run']): Step {
-  return { is: 'control', run }
+  return { is: 'control', run, fits: always, fitsScript: always }
+}
+
+function remove (app: Application, id: Id): Promise<void> {
+  return app.write([`row:${id}`], () => app.rows.remove(app.key(id)))
+}
+
+function writeTags (app: Application, tags: string[], work: () => Promise<unknown>, fields?: Partial<Write>): Promise<void> {
+  return app.write([ANY_TAG], () => app.write(tags, work, fields), { isOptional: true })
+}
+
+function touch (app: Application, ttl: number): Promise<void> {
+  return app.ask(7, async read => {
+    let hasFound = false
+    await app.write(['row:7'], async () => {
+      hasFound = await app.rows.touch(app.key(7), { ttl })
+      app.history.touch(read, ttl, hasFound)
+    }, { isOptional: true, spares: value => value.call === read.call })
+    return hasFound
+  })
+}
+
+async function setAndAbort (app: Application): Promise<void> {
+  const controller = new AbortController()
+  const setting = app.set(7, { signal: controller.signal })
+  controller.abort()
+  await setting.catch((err: unknown) => { if (err !== controller.signal.reason) throw err })
+}
+
+/** As a queue does, removes a tag in the async context of another `cache.write`, which has ended. */
+async function removeLate (app: Application): Promise<void> {
+  const inEndedWrite = await outsideRequests(() => app.cache.write(() => AsyncLocalStorage.snapshot()))
+  // every write in progress repeats it
+  app.history.beginLoss()
+  await writeTags(app, ['tag:7'], () => inEndedWrite(() => app.cache.removeByTag('tag:7')), { isLate: true })
 }
 
 /** Simple steps come first, because a failing program shrinks towards them. */
@@ -64,54 +88,71 @@ export const STEPS = {
   'row(7)': read(app => app.row(7)),
   "row('7')": read(app => app.row('7'), hasSpellings),
   'row(8)': read(app => app.row(8)),
+  'get(7)': read(app => app.get(7), hasNoLoader),
+  'getMany(7, 8)': read(app => {
+    const rows = Promise.resolve().then(() => app.rows.getManySettled([app.key(7), app.key(8)]))
+    return Promise.all([7, 8].map((id, i) => app.row(id, async () => {
+      const outcome = (await rows)[i]
+      if (outcome?.status === 'rejected') throw outcome.reason
+      return outcome?.value
+    })))
+  }, isNotMemoized),
+  'getEntry(7)': read(app => app.row(7, async () => (await app.rows.getEntry(app.key(7))).value), isNotMemoized),
+  'peek(7)': read(app => { app.peek(7) }),
+  'has(7)': read(app => app.ask(7, () => app.rows.has(app.key(7)))),
+  'keys()': read(app => app.ask(7, async () => (await Array.fromAsync(app.rows.keys())).includes(app.key(7)))),
   'page()': page('page'),
   'list()': page('list'),
   'site()': page('site'),
   'catalogue()': page('catalogue'),
-  'rate()': read(app => app.page('rate')),
-  'getMany(7, 8)': read(app => {
-    const rows = Promise.resolve().then(() => app.rows.getMany([app.key(7), app.key(8)]))
-    return Promise.all([7, 8].map((id, i) => app.row(id, async () => (await rows)[i])))
-  }, setup => readsByKey(setup) && setup.kind !== 'memoize'),
-  'getEntry(7)': read(app => app.row(7, async () => (await app.rows.getEntry(app.key(7))).value),
-    setup => readsByKey(setup) && setup.kind !== 'memoize'),
-  'peek(7)': read(app => { app.peek(7) }),
-  'has(7)': read(app => app.ask(7, () => app.rows.has(app.key(7)))),
-  'keys()': read(app => app.ask(7, async () => (await Array.fromAsync(app.rows.keys())).includes(app.key(7)))),
+  'rate()': page('rate'),
+  'filler()': page('filler'),
+  'primer()': page('primer'),
+  'published()': page('published'),
 
-  'remove(7)': remove(7),
-  "remove('7')": remove('7', hasSpellings),
-  'remove(8)': remove(8),
-  'set(7)': set(7, ROW_TTL),
-  "set('7')": set('7', ROW_TTL, hasSpellings),
-  'set(7, 5 s)': set(7, 5_000),
-  'setMany(7, 8)': write(app => app.set(7, first => app.set(8, second =>
+  'remove(7)': write(app => remove(app, 7)),
+  "remove('7')": write(app => remove(app, '7'), hasSpellings),
+  'remove(8)': write(app => remove(app, 8)),
+  'set(7)': write(app => app.set(7)),
+  "set('7')": write(app => app.set('7'), hasSpellings),
+  'set(7, 5 s)': write(app => app.set(7, { ttl: 5_000 })),
+  'set(7, 100 days)': write(app => app.set(7, { ttl: 100 * DAY })),
+  'set(7, aborted)': write(setAndAbort),
+  'set(7, 2,000 tags, signal)': write(app => app.set(7, {
+    tags: Array.from({ length: 2_000 }, (_, id) => `tag:${id}`), signal: new AbortController().signal
+  }), hasTags),
+  'setMany(7, 8)': write(app => app.set(7, {}, first => app.set(8, {}, second =>
     app.rows.setMany([[app.key(7), first], [app.key(8), second]]))), setup => !setup.hasTags),
+  'delete row 7': write(app => { app.deleted.add('7'); return remove(app, 7) }),
+  'insert row 7': write(app => { app.deleted.delete('7'); return remove(app, 7) }),
   'clear()': write(app => app.write(['rows'], () => app.rows.clear())),
   'expire(7)': write(app => app.write(['row:7'], () => app.rows.expire(app.key(7)))),
   'removeMany(0..11)': write(app =>
-    app.write(MANY.map(id => `row:${id}`), () => app.rows.removeMany(MANY.map(id => app.key(id))))),
-  'removeByTag(7)': write(app => app.write(['tag:7'], () => app.cache.removeByTag('tag:7')), hasTags),
-  'removeByTag(0..11)': write(app => {
-    const tags = MANY.map(id => `tag:${id}`)
-    return app.write(tags, () => app.rows.removeByTag(tags))
-  }, hasTags),
-  'removeByTag(other)': write(app => app.write(['other'], () => app.cache.removeByTag('other'))),
-  'expireByTag(7)': write(app => app.write(['tag:7'], () => app.rows.expireByTag('tag:7')), hasTags),
-  'write(tag 7)': write(app => app.write(['tag:7'], () => app.cache.write(() => {}, { tags: ['tag:7'] })), hasTags),
-  'touch(7, 10 min)': touch(600_000),
-  'touch(7, 5 s)': touch(5_000),
+    app.write(MANY_IDS.map(id => `row:${id}`), () => app.rows.removeMany(MANY_IDS.map(id => app.key(id))))),
+  'removeByTag(7)': write(app => writeTags(app, ['tag:7'], () => app.cache.removeByTag('tag:7')), hasTags),
+  'removeByTag(7), late': write(removeLate, hasTags),
+  'removeByTag(0..11)': write(app => writeTags(app, MANY_TAGS, () => app.rows.removeByTag(MANY_TAGS)), hasTags),
+  'removeByTag(other)': write(app => writeTags(app, ['other'], () => app.cache.removeByTag('other'))),
+  'expireByTag(7)': write(app => writeTags(app, ['tag:7'], () => app.rows.expireByTag('tag:7')), hasTags),
+  'write(tag 7)': write(app => writeTags(app, ['tag:7'], () => app.cache.write(() => {}, { tags: ['tag:7'] })), hasTags),
+  'touch(7, 10 min)': write(app => touch(app, 600_000)),
+  'touch(7, 5 s)': write(app => touch(app, 5_000)),
+  'page.remove()': { ...write(app => app.write(['page'], () => app.memoized('page').remove())), fitsScript: never },
 
+  begin: control((_, request) => request.begin()),
+  commit: control((_, request) => request.end('commit')),
+  rollback: control((_, request) => request.end('rollback')),
+  stop: control((app, { world }) => world.stop(app)),
+  crash: control((app, { world }) => { world.crash(app) }),
   'wait 5 ms': control(() => sleep(5)),
   'wait 2 s': control(() => sleep(2_000)),
   'age 10 s': control((_, { world }) => world.age(10_000)),
-  'age 2 min': control((_, { world }) => world.age(120_000))
+  'age 2 min': control((_, { world }) => world.age(120_000)),
+  'age 60 days': control((_, { world }) => world.age(60 * DAY))
 } satisfies Record<string, Step>
 
 export type StepName = keyof typeof STEPS
 
-export function stepsFor (setup: Setup, is?: Step['is']): StepName[] {
-  return (Object.entries(STEPS) as Array<[StepName, Step]>)
-    .filter(([, step]) => (step.fits?.(setup) ?? true) && (is === undefined || step.is === is))
-    .map(([name]) => name)
+export function stepsFor (setup: Setup, is: Step['is']): StepName[] {
+  return (Object.keys(STEPS) as StepName[]).filter(name => STEPS[name].is === is && STEPS[name].fits(setup))
 }

@@ -8,7 +8,7 @@ import { Fleet, type Member } from './fleet.ts'
 import { History } from './history.ts'
 import { ACTORS, showLine, type Actor, type Line, type Program } from './program.ts'
 import { Request } from './request.ts'
-import { STEPS, stepsFor, type Step, type StepName } from './steps.ts'
+import { STEPS, stepsFor, type StepName } from './steps.ts'
 import type { MemoryHost } from '../../../src/integrations/testing/memory-socket.ts'
 import type { Build } from './build.ts'
 
@@ -62,6 +62,10 @@ export class World {
   readonly #fleet: Fleet
   readonly #processes = new Map<string, Process>()
   readonly #endings: Array<Promise<void>> = []
+  readonly #deleted = new Set<string>()
+  #deploys = 0
+  /** The crashes from which the cluster has not recovered yet. */
+  #crashes = 0
   /** Undefined before the first line. */
   #messages: number | undefined
 
@@ -114,20 +118,32 @@ export class World {
     setTimeout(() => { this.#history.ringChanges-- }, HOLD_TIME)
   }
 
+  /** Stops a process. All that start from now on have new code. */
+  deploy (app: Application): Promise<void> {
+    this.#deploys++
+    return this.stop(app)
+  }
+
   /** Kills a process, unless it is the last owner. */
   crash (app: Application): void {
     const process = this.#processOf(app)
     if (this.#isLastOwner(process)) return
     this.#history.note(`${process.name} crashes`)
-    const loss = this.#history.beginLoss()
-    setTimeout(() => { this.#history.endWrite(loss) }, RECOVERY_TIME)
+    // with two copies, what was set survives any one fault
+    const isSurvived = this.#crashes++ === 0 && this.#program.setup.copies === 2 && this.#history.ringChanges === 0
+    const loss = this.#history.beginLoss(value => isSurvived && value.setBy !== undefined)
+    setTimeout(() => {
+      this.#history.endWrite(loss)
+      this.#crashes--
+    }, RECOVERY_TIME)
     this.#kill(process)
   }
 
   async #take (line: Line): Promise<void> {
     const [actor, name, mark] = line
-    const step: Step = STEPS[name]
-    const isLeftOut = step.fits?.(this.#program.setup) === false || (actor === 'script' && step.needsFunctions === true)
+    const { setup } = this.#program
+    const step = STEPS[name]
+    const isLeftOut = !step.fits(setup) || (actor === 'script' && !step.fitsScript(setup))
     if (isLeftOut || this.#history.faults.length > 0) return
     const process = this.#processes.get(ACTORS[actor].process) ?? await this.#start(ACTORS[actor].process)
     const request = process.requests.getOrInsertComputed(actor, () => new Request(this, process.app))
@@ -143,8 +159,8 @@ export class World {
     const timer = setTimeout(() => { timeout.reject(new Error('it hangs')) }, STEP_TIMEOUT)
     history.note(text)
     try {
-      const result = await Promise.race([Promise.try(step), crashed.promise, timeout.promise])
-      history.note(`${text} ends${history.describe(result)}`)
+      await Promise.race([Promise.try(step), crashed.promise, timeout.promise])
+      history.note(`${text} has ended`)
     } catch (err) {
       if (!app.hasEnded) history.fail(`${text.replace(/^\w+: | &$/g, '')} fails: ${String(err)}`)
     } finally {
@@ -163,8 +179,10 @@ export class World {
   }
 
   async #start (name: string): Promise<Process> {
-    const member = await this.#fleet.start({ release: 'first', ...name === 'client' && { weight: 0 } })
-    const app = new Application(member.cache, this.#history, this.#program.setup, name !== 'script')
+    const release = `r${this.#deploys}`
+    const member = await this.#fleet.start({ release, ...name === 'client' && { weight: 0 } })
+    const shared = { history: this.#history, setup: this.#program.setup, deleted: this.#deleted }
+    const app = new Application({ ...shared, cache: member.cache, release, isScript: name === 'script' })
     const held = this.#program.fault?.is === 'held back' ? HOLD_TIME : 0
     if (this.#fleet.members.size > 1) this.#history.travelTime = 2 * LATENCY + held
     this.#history.ringChanges++

@@ -1,0 +1,49 @@
+// When a value of the model expires. The manual leaves some room, so that is a range of times, in milliseconds.
+
+/** A loaded value expires up to a tenth of its ttl earlier. */
+const AFTER_JITTER = 0.9
+/** A lifetime may be off by this much, because it begins when a message arrives. */
+const SLACK = 500
+
+export class Lifetime {
+  earliestEnd: number
+  latestEnd = Infinity
+  /** The range of its whole ttl. */
+  #shortest: number
+  #longest: number
+  readonly #begin: number
+  readonly #isSet: boolean
+  /** When the first value that it was built from, and that was set, may end. */
+  #earliestSetEnd = Infinity
+
+  /** @param begin - the time at which its run or its set begins */
+  constructor (begin: number, ttl: number, isSet: boolean) {
+    this.#begin = begin
+    this.#isSet = isSet
+    this.#shortest = isSet ? ttl - SLACK : ttl * AFTER_JITTER
+    this.#longest = ttl
+    this.earliestEnd = begin + this.#shortest
+  }
+
+  /** Call it when the run has ended, or the set has resolved. */
+  start (now: number, parts: readonly Lifetime[]): void {
+    for (const part of parts) this.#limitBy(part)
+    this.earliestEnd = Math.min(this.earliestEnd, this.#begin + this.#shortest, this.#earliestSetEnd)
+    this.latestEnd = Math.min(this.latestEnd, now + this.#longest + SLACK)
+  }
+
+  /** @param isCertain - false if the touch may have missed the value */
+  touch (calledAt: number, now: number, ttl: number, isCertain: boolean): void {
+    const [earliest, latest] = [calledAt + ttl - SLACK, now + ttl + SLACK]
+    this.earliestEnd = isCertain ? earliest : Math.min(this.earliestEnd, earliest)
+    this.latestEnd = isCertain ? latest : Math.max(this.latestEnd, latest)
+    this.#shortest = Math.min(this.#shortest, ttl - SLACK)
+    this.#longest = Math.max(this.#longest, ttl)
+  }
+
+  /** A result expires with a part that was set. Any other part limits it to that part's whole ttl. */
+  #limitBy (part: Lifetime): void {
+    this.#earliestSetEnd = Math.min(this.#earliestSetEnd, part.#isSet ? part.earliestEnd : part.#earliestSetEnd)
+    this.#shortest = Math.min(this.#shortest, part.#shortest * AFTER_JITTER)
+  }
+}

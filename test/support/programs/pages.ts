@@ -1,0 +1,84 @@
+// The memoized functions of the application that are built from its rows.
+
+import { AsyncLocalStorage } from 'node:async_hooks'
+import type { Application } from './application.ts'
+import type { Result } from './history.ts'
+import type { Transaction, Value } from './model.ts'
+
+export interface Page {
+  /** Returns the values that the function has read. It fails if one of them has, unless `fails` says otherwise. */
+  readonly read: (app: Application) => Array<Promise<Value>> | Promise<Value[]>
+  readonly fails?: (parts: Value[], app: Application) => boolean
+  /** Options for `memoize`. @default `context: 'none'`, because transactions are an async context */
+  readonly options?: object
+  /** Its result depends on the tenant in its async context. */
+  readonly isPerTenant?: boolean
+  /** The cache cannot vouch for the call, and stores nothing. */
+  readonly isUncached?: boolean
+  /** What the function returns, if that is more than a plain result, and whether a caller has got the same. */
+  readonly shape?: { make: (result: Result) => Result, isIntact: (result: Result) => boolean }
+}
+
+/** Where the application's database client finds its transaction. */
+export const transactions = new AsyncLocalStorage<Transaction>()
+export const tenants = new AsyncLocalStorage<string>()
+
+export const MANY_IDS = Array.from({ length: 12 }, (_, id) => id)
+
+/** A class that no option lists. */
+class Entity {
+  readonly #serial: number
+  constructor ({ serial }: Result) { this.#serial = serial }
+  get serial (): number { return this.#serial }
+}
+
+function temporalValues (serial: number): object[] {
+  return [new Temporal.Duration(0, 0, 0, 0, 0, 90 + serial), new Temporal.Instant(BigInt(serial)).toZonedDateTimeISO('Asia/Tokyo')]
+}
+
+/** Deep equality finds any two Temporal values of a type equal. */
+function showTyped (values: unknown[]): string {
+  return values.map(value => `${Object.prototype.toString.call(value)} ${String(value)}`).join()
+}
+
+export type PageName =
+  'page' | 'list' | 'site' | 'catalogue' | 'lookUp' | 'rate' | 'filler' | 'primer' | 'published' | 'guarded' | 'invoices' |
+  'profile' | 'entity' | 'card' | 'agenda'
+
+export const PAGES: Record<PageName, Page> = {
+  page: { read: app => [app.row(7)] },
+  list: { read: app => [app.row('7'), app.row(8)] },
+  site: { read: app => [app.page('page')] },
+  catalogue: { read: app => MANY_IDS.map(id => app.row(id)) },
+  lookUp: { read: app => [app.get(7)] },
+  // no write concerns it, so it is cached even inside one
+  rate: {
+    read ({ history }) {
+      if (transactions.getStore() !== undefined) history.fail('rate() runs uncached in a write that does not concern it')
+      return []
+    }
+  },
+  filler: { read: app => app.set(8).then(() => []) },
+  primer: { read: async app => [await app.set(7).then(() => app.row(7))] },
+  // the row is a draft until its first write
+  published: {
+    read: app => [app.row(7)],
+    fails: ([row], { history }) => row?.hasFailed !== false || !history.hasWritten('row:7', row.inPlaceAt)
+  },
+  guarded: { read: app => [app.page('published')], fails: () => false },
+  invoices: { read: app => [app.row(7)], options: { scope: tenants }, isPerTenant: true },
+  profile: { read: app => [app.row(7)], options: {}, isPerTenant: true, isUncached: true },
+  entity: {
+    read: app => [app.row(7)],
+    isUncached: true,
+    shape: { make: result => new Entity(result), isIntact: result => result instanceof Entity }
+  },
+  card: { read: app => [app.page('entity')] },
+  agenda: {
+    read: app => [app.row(7)],
+    shape: {
+      make: result => ({ ...result, times: temporalValues(result.serial) }),
+      isIntact: result => showTyped(Reflect.get(result, 'times') as unknown[]) === showTyped(temporalValues(result.serial))
+    }
+  }
+}
