@@ -99,7 +99,7 @@ export const anyProgram: fc.Arbitrary<Program> = fc.record({
   // shrunk first, because a program for one member runs ten times as fast
   members: fc.integer({ min: 1, max: 3 }),
   limits: anyLimits,
-  lines: fc.array(anyLine, { maxLength: 60, size: 'max' }),
+  lines: fc.array(anyLine, { maxLength: 40, size: 'max' }),
   setup: anySetup,
   seed: fc.noShrink(fc.nat())
 })

@@ -40,6 +40,9 @@ function page (name: PageName, fits: Step['fits'] = always): Step {
   return { ...read(app => app.page(name), setup => passesOnKeys(setup) && fits(setup)), fitsScript: never }
 }
 
+function pageOfTenant (name: PageName, tenant: string): Step {
+  return { ...page(name), run: app => tenants.run(tenant, () => app.page(name)) }
+}
 
 function write (run: Step['run'], fits: Step['fits'] = always): Step {
   return { is: 'write', run, fits, fitsScript: always }
@@ -109,6 +112,10 @@ export const STEPS = {
   'filler()': page('filler'),
   'primer()': page('primer'),
   'published()': page('published'),
+  'invoices() of acme': pageOfTenant('invoices', 'acme'),
+  'invoices() of bolt': pageOfTenant('invoices', 'bolt'),
+  'profile() of acme': pageOfTenant('profile', 'acme'),
+  'profile() of bolt': pageOfTenant('profile', 'bolt'),
 
   'remove(7)': write(app => remove(app, 7)),
   "remove('7')": write(app => remove(app, '7'), hasSpellings),
@@ -138,6 +145,7 @@ export const STEPS = {
   'touch(7, 10 min)': write(app => touch(app, 600_000)),
   'touch(7, 5 s)': write(app => touch(app, 5_000)),
   'page.remove()': { ...write(app => app.write(['page'], () => app.memoized('page').remove())), fitsScript: never },
+  'invoices.remove()': write(app => app.write(['invoices'], () => app.cache.group('invoices').remove(''))),
 
   begin: control((_, request) => request.begin()),
   commit: control((_, request) => request.end('commit')),

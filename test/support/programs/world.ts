@@ -48,9 +48,14 @@ export async function runProgram (build: Build, program: Program): Promise<Outco
   Object.assign(build.systemClock, systemClock)
   Math.random = seeded(program.seed)
   build.setLimits(program.limits ?? {})
+  const history = new History()
+  // oxlint-disable-next-line typescript/unbound-method -- it is put back
+  const { emitWarning } = process
+  process.emitWarning = (warning: string | Error) => { history.note(String(warning)) }
   try {
-    return await new World(build, clock, program).run()
+    return await new World(build, clock, program, history).run()
   } finally {
+    process.emitWarning = emitWarning
     clock.uninstall()
     Math.random = random
   }
@@ -58,7 +63,7 @@ export async function runProgram (build: Build, program: Program): Promise<Outco
 
 export class World {
   readonly #program: Program
-  readonly #history = new History()
+  readonly #history: History
   readonly #fleet: Fleet
   readonly #processes = new Map<string, Process>()
   readonly #endings: Array<Promise<void>> = []
@@ -69,8 +74,9 @@ export class World {
   /** Undefined before the first line. */
   #messages: number | undefined
 
-  constructor (build: Build, clock: VirtualClock, program: Program) {
+  constructor (build: Build, clock: VirtualClock, program: Program, history: History) {
     this.#program = program
+    this.#history = history
     this.#fleet = new Fleet(build, clock, (from, to) => this.#onMessage(from, to))
   }
 
