@@ -49,7 +49,7 @@ const calls = {
     })
     sessions = cache.group<Map<string, string>>('sessions', { copies: 2, ttl: '100d' })
     findRow = cache.memoize('findRow', async ({ id }: { id: string }) => new Row(await rows.get(id)), { classes: [Row] })
-    await cache.ready({ allowAlone: seeds.length === 0 })
+    await cache.ready({ allowAlone: true })
     return cache.multiaddrs.map(String)
   },
   stop: () => cache.stop(),
