@@ -8,6 +8,7 @@ import { limitedTags } from '../group/tags/limit.ts'
 import { KeyListing } from '../group/gets/list-keys.ts'
 import { ageOf, locate } from '../group/gets/locate.ts'
 import { peek } from '../group/gets/peek.ts'
+import { jittered } from '../group/loads/load-run.ts'
 import { MISS } from '../memory/group-memory.ts'
 import { untilAborted } from '../util/abort-signal.ts'
 import { detached } from '../util/strings.ts'
@@ -100,6 +101,8 @@ export class GroupHandle<V> implements Group<V> {
       ((await ageOf(this.#group, storedKey(key, this.#group)))?.ttl ?? 0) > 0,
     setMany: (entries: Iterable<readonly [string, V]>, optionsOf: (key: string) => SetOptions) =>
       setMany(this.#group, this.#spellings, this.#set.bind(this), entries, {}, optionsOf),
+    /** Shortens the ttl of a value that an integration has loaded. */
+    jitter: (ttl: number): number => jittered(ttl, this.#group.host.random()),
     countMiss: (): void => { this.#group.times.emptyGets++ }
   }
 

@@ -4,6 +4,7 @@ import { LRUCache } from 'lru-cache'
 import { EventEmitter } from 'node:events'
 import { show } from '../../base/errors.ts'
 import { isValidKey } from '../../base/validation.ts'
+import { systemClock, type Timer } from '../../util/clock.ts'
 import { ofProcess } from '../../util/of-process.ts'
 import { warn } from '../../util/warnings.ts'
 import { isForWrap, mayBeFromWrap } from './cache-manager.ts'
@@ -61,7 +62,9 @@ export interface KeyvEntry { key: string, value: unknown, ttl?: number | undefin
 interface HeldClaim {
   readonly claim: Claim<unknown>
   readonly since: number
-  readonly timer?: NodeJS.Timeout
+  readonly timer?: Timer
+  /** This process has written the key since. With `preventStaleWrapWrites`, cache-manager then stores no value. */
+  isOvertaken?: boolean
   /**
    * False until `wrap()` of this module has made the value: a `set` before that comes from another caller. Absent for
    * cache-manager, which does not report it.
@@ -180,7 +183,10 @@ export class KeyvGroupcache extends EventEmitter {
   async #claim (id: string): Promise<unknown> {
     const held = this.#claims.get(id)
     // cache-manager looks for the value again, so its last attempt did not make it
-    if (held?.timer !== undefined) this.#abandon(id)
+    if (held?.timer !== undefined) {
+      if (held.isOvertaken === true) this.#take(id)?.claim.release()
+      else this.#abandon(id)
+    }
     this.#abandoned.delete(id)
     if (held?.isMade !== undefined || this.#timedOut.has(id) || this.#claims.size >= MAX_CLAIMS) return undefined
     const timeout = Math.min(MAX_WAIT, Math.max(MIN_WAIT, WAIT_FACTOR * (this.#durations.get(id) ?? 0)))
@@ -193,7 +199,7 @@ export class KeyvGroupcache extends EventEmitter {
       return undefined
     }
     if ('value' in found) return found.value
-    const timer = setTimeout(() => { this.#abandon(id) }, timeout).unref()
+    const timer = systemClock.setTimeout(() => { this.#abandon(id) }, timeout)
     this.#claims.set(id, { claim: found, since: performance.now(), timer })
     return undefined
   }
@@ -225,6 +231,11 @@ export class KeyvGroupcache extends EventEmitter {
     }
   }
 
+  #overtake (id: string): void {
+    const held = this.#claims.get(id)
+    if (held !== undefined) held.isOvertaken = true
+  }
+
   #abandon (id: string): void {
     this.#timedOut.set(id, true)
     const held = this.#take(id)
@@ -250,6 +261,7 @@ export class KeyvGroupcache extends EventEmitter {
     // older value of `wrap()` is dropped
     // oxlint-disable-next-line typescript/unbound-method -- it is looked for, not called
     const isOther = this.#claims.get(id)?.timer !== undefined && !mayBeFromWrap(this.set)
+    if (isOther) this.#overtake(id)
     const held = isOther ? undefined : this.#take(id)
     const options = this.#optionsOf(key, expiry)
     this.#noteMade(id, held)
@@ -299,7 +311,9 @@ export class KeyvGroupcache extends EventEmitter {
    * also if the key's owner does not answer in time
    */
   delete (key: string): Promise<boolean> {
-    return this.#deleter.deleteOne(this.#id(key))
+    const id = this.#id(key)
+    this.#overtake(id)
+    return this.#deleter.deleteOne(id)
   }
 
   /**
@@ -356,7 +370,7 @@ export class KeyvGroupcache extends EventEmitter {
 
   #take (id: string): HeldClaim | undefined {
     const held = this.#claims.get(id)
-    clearTimeout(held?.timer)
+    systemClock.clearTimeout(held?.timer)
     this.#claims.delete(id)
     return held
   }

@@ -43,9 +43,9 @@ export function openSharedGroup (
   }
   const settings = groupSettings(present)
   // the same option may be spelled in two ways, such as '1s' and 1_000
-  const differs = (option: string): boolean =>
-    !isDeepStrictEqual(Reflect.get(options, option), Reflect.get(present, option)) &&
-    !(option in wanted && isDeepStrictEqual(Reflect.get(wanted, option), Reflect.get(settings, option)))
+  const differs = (option: string): boolean => option in wanted
+    ? !isDeepStrictEqual(Reflect.get(wanted, option), Reflect.get(settings, option))
+    : !isDeepStrictEqual(Reflect.get(options, option), Reflect.get(present, option))
   const ignored = Object.keys(defined(options)).filter(differs)
   if (ignored.length > 0) {
     const message = `a KeyvGroupcache ignores its ${ignored.join(', ')}, because it shares the group ${show(name)} ` +
