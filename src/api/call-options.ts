@@ -3,7 +3,7 @@
 import { jittered } from '../group/loads/load-run.ts'
 import { limitedTags } from '../group/tags/limit.ts'
 import { abortReason } from '../util/abort-signal.ts'
-import { durationOption, lifetime, optionsObject, refuseKey, signalOption, tagsOption } from '../base/validation.ts'
+import { durationOption, givenTtl, optionsObject, refuseKey, signalOption, tagsOption } from '../base/validation.ts'
 import type { CacheGroup } from '../group/cache-group.ts'
 import type { WaitOptions } from '../group/gets/batch.ts'
 import type { GetOptions, GetOrSetOptions, SetOptions, SignalOptions } from '../base/types/group.ts'
@@ -24,11 +24,6 @@ export function waitOptions (
   checkOptions<GetOrSetOptions>(options, ['signal', 'timeout', ...more ?? []])
   const { signal, timeout } = options
   return { signal, timeout: timeout === undefined ? undefined : durationOption('timeout', timeout, 0, 0) }
-}
-
-/** The ttl that a caller gives a value. A negative one means that its time is over: the key is to be removed. */
-function givenTtl (ttl: unknown): number {
-  return typeof ttl === 'number' && ttl < 0 ? ttl : lifetime('ttl', ttl)
 }
 
 /** Takes the ttl and tags of a value that is set from the options. Only the group's ttl is spread. */

@@ -5,7 +5,8 @@ import { AsyncResource } from 'node:async_hooks'
 import { limitedTags } from '../group/tags/limit.ts'
 import { aliasesOf } from '../base/key-spellings.ts'
 import { storedKey } from '../base/long-keys.ts'
-import { refuseKey, tagsOption } from '../base/validation.ts'
+import { givenTtl, refuseKey, tagsOption } from '../base/validation.ts'
+import { isTemporalDuration } from '../util/units.ts'
 import { SET_OPTIONS, checkOptions } from './call-options.ts'
 import type { CacheGroup } from '../group/cache-group.ts'
 import type { Bulk } from '../invalidation/writes/open-writes.ts'
@@ -43,7 +44,8 @@ export async function setMany<V> (
   const failures = new Map<string, unknown>()
   const { name, peers, clock } = group
   checkOptions(options, SET_OPTIONS)
-  const shared = { ...options, tags: limitedTags(name, tagsOption('tags', options.tags)) }
+  const ttl = options.ttl === undefined ? undefined : givenTtl(options.ttl)
+  const shared = { ...options, ttl, tags: limitedTags(name, tagsOption('tags', options.tags)) }
   const entryOf = (key: string): readonly [string, V] => all.get(key) as [string, V]
   const optionsFor = (key: string): SetOptions =>
     superseded?.has(key) === true ? { ...shared, ttl: -1 } : optionsOf?.(entryOf(key)[0]) ?? shared
@@ -58,8 +60,10 @@ export async function setMany<V> (
     setEarly: AsyncResource.bind(setKey),
     hurried: []
   }
+  const isOver = ({ ttl }: SetOptions): boolean =>
+    typeof ttl === 'number' ? ttl < 0 : isTemporalDuration(ttl) && ttl.sign < 0
   // a removal that began late would overtake the sets of later calls
-  const removed = [...all.keys()].filter(key => Number(optionsFor(key).ttl) < 0 && bulk.keys.delete(key))
+  const removed = [...all.keys()].filter(key => isOver(optionsFor(key)) && bulk.keys.delete(key))
   const sets = [...removed.map(setKey), peers.removals.setMany(bulk, end => pace(group, bulk, setKey, end))]
   const setting = Promise.all(sets)
   // a later write to another spelling must also reach the sets that have not begun

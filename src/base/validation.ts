@@ -10,7 +10,9 @@ import { detached } from '../util/strings.ts'
 import { isDependency } from './dependencies.ts'
 import { show, showType } from './errors.ts'
 import { isVariant } from './variants.ts'
-import { DURATION_UNITS, SIZE_UNITS, parseQuantity, type Units } from '../util/units.ts'
+import {
+  DURATION_UNITS, SIZE_UNITS, isTemporalDuration, parseQuantity, temporalMilliseconds, type Units
+} from '../util/units.ts'
 import { deduplicated, warn } from '../util/warnings.ts'
 
 /** Characters of a DNS name, the dot at its end included. */
@@ -111,11 +113,13 @@ interface NumberRange {
   integer?: boolean
 }
 
-/** A number from `min` to `max`. @param units - with these, the option may also be a string that ends with a unit */
-export function numberOption (what: string, value: unknown, range: NumberRange, units?: Units): number {
+/** A number from `min` to `max`. @param toNumber - converts the other forms that the option may have */
+export function numberOption (
+  what: string, value: unknown, range: NumberRange, toNumber?: (what: string, value: unknown) => unknown
+): number {
   const { fallback, min, max = Number.MAX_SAFE_INTEGER, integer = false } = range
   if (value === undefined) return fallback
-  const number = typeof value === 'string' && units !== undefined ? quantity(what, value, units) : value
+  const number = toNumber === undefined ? value : toNumber(what, value)
   const fits = typeof number === 'number' && number >= min && number <= max && (!integer || Number.isInteger(number))
   if (!fits) {
     refuse(what, `${integer ? 'a whole number' : 'a number'} from ${min} to ${max}`, value)
@@ -131,12 +135,24 @@ function quantity (what: string, text: string, units: Units): number {
 
 /** A number of bytes. */
 export function sizeOption (what: string, value: unknown, range: NumberRange): number {
-  return numberOption(what, value, { integer: true, ...range }, SIZE_UNITS)
+  return numberOption(what, value, { integer: true, ...range }, toBytes)
+}
+
+function toBytes (what: string, value: unknown): unknown {
+  return typeof value === 'string' ? quantity(what, value, SIZE_UNITS) : value
+}
+
+/** Converts any form of a duration. The caller checks the range. */
+export function toMilliseconds (what: string, value: unknown): number {
+  if (typeof value === 'number') return value
+  if (typeof value === 'string') return quantity(what, value, DURATION_UNITS)
+  if (!isTemporalDuration(value)) refuse(what, 'a number, a string with a unit, or a Temporal.Duration', value)
+  return temporalMilliseconds(value) ?? refuse(what, 'a duration without months or years, whose lengths vary', value)
 }
 
 /** A duration for a timer. Node's timers fire at once past 2³¹−1 ms. */
 export function durationOption (what: string, value: unknown, fallback: number, min = 1): number {
-  return numberOption(what, value, { fallback, min, max: 2 ** 31 - 1 }, DURATION_UNITS)
+  return numberOption(what, value, { fallback, min, max: 2 ** 31 - 1 }, toMilliseconds)
 }
 
 export function isPort (value: unknown): value is number {
@@ -163,9 +179,14 @@ export function hostnameOption (what: string, value: unknown): string {
 
 /** How long a value lives: 0 or more milliseconds, Infinity included. No timer is set for it. */
 export function lifetime (what: string, value: unknown): number {
-  if (typeof value === 'string') return quantity(what, value, DURATION_UNITS)
-  if (typeof value !== 'number' || !(value >= 0)) refuse(what, 'a number of 0 or more', value)
-  return value
+  const ms = toMilliseconds(what, value)
+  return ms >= 0 ? ms : refuse(what, 'a number of 0 or more', value)
+}
+
+/** The ttl that a caller gives a value. A negative one means that its time is over: the key is to be removed. */
+export function givenTtl (value: unknown): number {
+  const ms = toMilliseconds('ttl', value)
+  return ms < 0 ? ms : lifetime('ttl', ms)
 }
 
 export function lifetimeOption (what: string, value: unknown, fallback: number): number {

@@ -17,8 +17,8 @@ import {
   MAX_VALUE_BYTES
 } from '../util/constants.ts'
 import {
-  booleanOption, durationOption, lifetime, lifetimeOption, methodOption, nameOption, numberOption, objectOption, oneOf,
-  optionsObject, refuse, sizeOption, versionOption
+  booleanOption, durationOption, lifetimeOption, methodOption, nameOption, numberOption, objectOption, oneOf,
+  optionsObject, refuse, sizeOption, toMilliseconds, versionOption
 } from '../base/validation.ts'
 import { messageOf } from '../base/errors.ts'
 import { guardScopes } from '../base/scope.ts'
@@ -162,8 +162,7 @@ function staleOption<V> (what: string, value: GroupOptions<V>['staleIfError']): 
   const warnOnce = deduplicated(warn)
   return cached => {
     try {
-      const time = value(cached)
-      return typeof time === 'string' ? lifetime('its result', time) : time
+      return toMilliseconds('its result', value(cached) ?? 0)
     } catch (err) {
       warnOnce('GROUPCACHE_STALE_FUNCTION', `a ${what} function failed, which counts as 0: ${messageOf(err)}`)
       return 0

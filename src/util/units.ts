@@ -1,4 +1,4 @@
-// Parses durations and sizes that are written with a unit, such as "30s" or "64 MiB".
+// Parses durations and sizes that are written with a unit, such as "30s" or "64 MiB", and Temporal's durations.
 
 import ms, { type StringValue } from 'ms'
 
@@ -22,4 +22,16 @@ export function parseQuantity (text: string, units?: Units): number | undefined 
   const [, digits = '', unit] = QUANTITY.exec(text.toLowerCase()) ?? []
   const factor = unit === undefined ? undefined : units?.(unit)
   return factor === undefined ? undefined : Math.round(Number(digits.replaceAll('_', '')) * factor)
+}
+
+/** Also true for a duration of a polyfill, or of another realm. */
+export function isTemporalDuration (value: unknown): value is Temporal.Duration {
+  return Object.prototype.toString.call(value) === '[object Temporal.Duration]'
+}
+
+/** A day has 24 hours, and a week 7 days. @returns undefined if the duration has months or years */
+export function temporalMilliseconds (duration: Temporal.Duration): number | undefined {
+  const { years, months, weeks, days } = duration
+  if (years !== 0 || months !== 0) return undefined
+  return duration.with({ weeks: 0, days: days + 7 * weeks }).total('milliseconds')
 }

@@ -1,10 +1,13 @@
 import { expect } from 'chai'
 import { Keyv } from 'keyv'
 import { KeyvGroupcache, wrap } from '../../src/integrations/keyv/index.ts'
+import groupcacheDriver from '../../src/integrations/unstorage/index.ts'
 import { DURATION_UNITS, SIZE_UNITS, parseQuantity } from '../../src/util/units.ts'
 import { startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
-import { eventually, sleep } from '../support/virtual-time.ts'
+import { rejection } from '../support/thrown.ts'
+import { duration, eventually, sleep } from '../support/virtual-time.ts'
 import { warningsOf } from '../support/warnings.ts'
+import type { Duration, Group, Groupcache } from '../../src/index.ts'
 
 describe('a string with a unit', () => {
   useVirtualTime()
@@ -30,5 +33,70 @@ describe('a string with a unit', () => {
     for (let i = 0; i < 2; i++) await wrap(keyv, 'k', () => ++runs, { ttl: '1h', refreshThreshold: '2h' })
     await eventually(() => runs === 2)
     expect((await keyv.getRaw('k'))?.expires).to.be.closeTo(Date.now() + 3_600_000, 60_000)
+  })
+})
+
+describe('a Temporal.Duration', () => {
+  useVirtualTime()
+  const week = Temporal.Duration.from({ weeks: 1 })
+  const WEEK = 604_800_000
+
+  /** Each stores the key `k` with a ttl, and returns the group. */
+  const TTLS: Record<string, (cache: Groupcache, ttl: Duration) => Promise<Group<unknown, undefined>>> = {
+    'a group': (cache, ttl) => stored(cache.group<unknown>('g', { ttl }), group => group.set('k', 1)),
+    setTtl: (cache, ttl) =>
+      stored(cache.group<unknown>('g', { load: (_key, { setTtl }) => { setTtl(ttl); return 1 } }), group => group.get('k')),
+    set: (cache, ttl) => stored(cache.group('g'), group => group.set('k', 1, { ttl })),
+    setMany: (cache, ttl) => stored(cache.group('g'), group => group.setMany([['k', 1]], { ttl })),
+    getOrSet: (cache, ttl) => stored(cache.group('g'), group => group.getOrSet('k', () => 1, { ttl })),
+    touch: (cache, ttl) => stored(cache.group('g'), group => group.set('k', 1).then(() => group.touch('k', { ttl }))),
+    'a ttl function': async (cache, ttl) => {
+      const fn = cache.memoize('g', (): unknown => 1, { key: () => 'k', ttl: () => ttl })
+      return stored(fn.group, () => fn())
+    }
+  }
+
+  async function stored<G> (group: G, store: (group: G) => Promise<unknown>): Promise<G> {
+    await store(group)
+    return group
+  }
+
+  for (const [name, store] of Object.entries(TTLS)) {
+    const start = async (): Promise<Groupcache> => (await startCluster(['a'])).member('a')
+
+    it(`is the ttl of ${name}, and its week has 7 days`, async () => {
+      expect((await (await store(await start(), week)).getEntry('k')).ttl).to.be.within(0.9 * WEEK - 1_000, WEEK)
+    })
+
+    it(`is refused as the ttl of ${name} if it has months`, async () => {
+      const { message } = await rejection(Promise.try(store, await start(), Temporal.Duration.from({ months: 1 })))
+      expect(message).to.include('without months or years').and.include('P1M')
+    })
+  }
+
+  for (const name of ['set', 'setMany', 'touch', 'a ttl function']) {
+    it(`leaves no value if it is the negative ttl of ${name}`, async () => {
+      const group = await TTLS[name]?.((await startCluster(['a'])).member('a'), week.negated())
+      expect(await group?.has('k')).to.equal(false)
+    })
+  }
+
+  it('is a timeout, and the result of a stale function', async () => {
+    const second = Temporal.Duration.from({ seconds: 1 })
+    const { a } = await (await startCluster(['a'])).group({
+      ttl: second, load: key => sleep(5_000).then(() => key), staleWhileRevalidate: () => week
+    })
+    expect(await duration(rejection(a.get('k', { timeout: second })))).to.be.closeTo(1_000, 1)
+    await sleep(10_000)
+    expect(await duration(a.get('k'))).to.equal(0)
+  })
+
+  it("is the ttl of Keyv's wrap() and of unstorage", async () => {
+    const cache = (await startCluster(['a'])).member('a')
+    const keyv = new Keyv({ store: new KeyvGroupcache(cache) })
+    await wrap(keyv, 'k', () => 1, { ttl: week })
+    expect((await keyv.getRaw('k'))?.expires as number - Date.now()).to.be.within(0.9 * WEEK - 60_000, WEEK)
+    await groupcacheDriver({ cache, ttl: week }).setItem('k', '1')
+    expect((await cache.group('unstorage').getEntry('k')).ttl).to.equal(WEEK)
   })
 })

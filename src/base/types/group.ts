@@ -5,10 +5,17 @@ import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 /**
- * A number of milliseconds, or a string with a unit of the `ms` package: `'30s'`, `'1.5h'`, `'2 days'`. A string
- * without a unit is refused. The durations that the cache returns are always numbers of milliseconds.
+ * A number of milliseconds, a string with a unit of the `ms` package (`'30s'`, `'1.5h'`, `'2 days'`), or a
+ * `Temporal.Duration` without months or years, whose week has 7 days. A string without a unit is refused. The durations
+ * that the cache returns are always numbers of milliseconds.
  */
-export type Duration = number | string
+// Temporal.Duration is described by its shape, because a program's types may lack Temporal
+export type Duration = number | string | {
+  readonly years: number
+  readonly months: number
+  readonly weeks: number
+  total (unit: 'milliseconds'): number
+}
 
 /**
  * A number of bytes, or a string with a unit: `'200MB'`, `'10 MiB'`, `'512Mi'`. `kB`, `MB`, `GB` and `TB` are powers of

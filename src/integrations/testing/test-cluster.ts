@@ -3,10 +3,11 @@
 import { InvalidParametersError, NotStartedError, TimeoutError } from '@libp2p/interface'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { buildStandalone } from '../../api/standalone-node.ts'
-import { durationOption, numberOption, oneOf, optionsObject, refuse, signalOption } from '../../base/validation.ts'
+import {
+  durationOption, numberOption, oneOf, optionsObject, refuse, signalOption, toMilliseconds
+} from '../../base/validation.ts'
 import { systemClock } from '../../util/clock.ts'
 import { outside } from '../../util/outside.ts'
-import { DURATION_UNITS } from '../../util/units.ts'
 import { MemoryNetwork } from './memory-network.ts'
 import {
   MEMBER_OPTIONS, clusterOptions, memberOptions, type AddOptions, type PartitionKind, type SettledOptions,
@@ -84,7 +85,7 @@ export class TestCluster implements AsyncDisposable {
   readonly clock = {
     /** Ages all values in the members' memory by `time`, so that a `ttl` of an hour can be tested at once. */
     advance: (time: Duration): void => {
-      const ms = numberOption('ms', time, { fallback: 0, min: 0 }, DURATION_UNITS)
+      const ms = numberOption('ms', time, { fallback: 0, min: 0 }, toMilliseconds)
       for (const { cache, isLive } of this.#nodes) if (isLive) cache.age(ms)
     }
   }

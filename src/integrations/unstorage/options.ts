@@ -2,9 +2,10 @@
 // all that is secret, comes from the environment instead.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { nameOption, numberOption, optionsObject, refuse } from '../../base/validation.ts'
+import { nameOption, numberOption, optionsObject, refuse, toMilliseconds } from '../../base/validation.ts'
+import { isTemporalDuration } from '../../util/units.ts'
 import { groupSettings } from '../internals.ts'
-import type { Size } from '../../base/types/group.ts'
+import type { Duration, Size } from '../../base/types/group.ts'
 import type { Groupcache } from '../../base/types/groupcache.ts'
 
 /** The options of {@link groupcacheDriver}. */
@@ -61,7 +62,8 @@ export interface UnstorageOptions {
    */
   base?: string | undefined
   /**
-   * The lifetime in seconds of a value that is set without a `ttl`. Here and there, 0 means no expiry.
+   * The lifetime of a value that is set without a `ttl`, in seconds or as a `Temporal.Duration`. Here and there, 0
+   * means no expiry.
    *
    * @default 0
    * @example
@@ -69,7 +71,7 @@ export interface UnstorageOptions {
    *
    * groupcacheDriver({ ttl: 3600 })
    */
-  ttl?: number | undefined
+  ttl?: Exclude<Duration, string> | undefined
 }
 
 /** What the module for Nitro adds to the options of a mount. */
@@ -126,6 +128,7 @@ export function prefixOf (base: string): string {
 /** Turns a ttl of unstorage into milliseconds. Redis takes the seconds as a string too. A negative one removes. */
 export function ttlOf (seconds: unknown, fallback = Infinity): number {
   if (seconds === undefined || seconds === null) return fallback
+  if (isTemporalDuration(seconds)) return toMilliseconds('ttl', seconds) || Infinity
   const number = typeof seconds === 'string' && /^-?\d+$/.test(seconds) ? Number(seconds) : seconds
   return 1_000 * numberOption('ttl in seconds', number, { fallback, min: -Infinity, max: Infinity }) || Infinity
 }
