@@ -3,6 +3,7 @@
 // AbortError.
 
 import { InvalidParametersError, NotStartedError, type PeerId } from '@libp2p/interface'
+import { isTemporalDuration } from '../util/units.ts'
 
 export interface KeyErrorInit {
   group: string
@@ -45,16 +46,28 @@ abstract class KeyError extends Error {
   }
 }
 
-/** The message of a thrown value of any type: loaders may throw anything. */
-export function messageOf (thrown: unknown): string {
+/** How many wrappers of an error are followed: they may form a cycle. */
+const MAX_WRAPPERS = 8
+
+/** The error that another one stands for. The first failure in a block with `using` is the suppressed one. */
+function wrappedBy (thrown: unknown): Partial<Error> | undefined {
+  const { name, suppressed, error, errors, cause } = thrown as Partial<SuppressedError & AggregateError>
+  return (name === 'SuppressedError' ? suppressed ?? error : cause ?? errors?.[0]) as Partial<Error> | undefined
+}
+
+/**
+ * The message of a thrown value of any type: loaders may throw anything. A wrapper that says nothing itself, such as a
+ * SuppressedError or an empty AggregateError, has the message of the error in it.
+ */
+export function messageOf (thrown: unknown, depth = MAX_WRAPPERS): string {
   try {
     // `message` may be of any type, and reading it may throw. An error of another realm, or a plain object, fails
     // `instanceof Error`
-    return String(
-      thrown instanceof Error || typeof (thrown as Partial<Error> | null | undefined)?.message === 'string'
-        ? (thrown as Error).message
-        : thrown
-    )
+    const isError = thrown instanceof Error || typeof (thrown as Partial<Error> | null | undefined)?.message === 'string'
+    if (!isError) return String(thrown)
+    const { name, message } = thrown as { name: unknown, message: unknown }
+    const inner = depth > 0 && (message === '' || name === 'SuppressedError') ? wrappedBy(thrown) : undefined
+    return inner === undefined ? String(message) : messageOf(inner, depth - 1)
   } catch {
     return 'a value was thrown that cannot be converted to a string'
   }
@@ -62,13 +75,11 @@ export function messageOf (thrown: unknown): string {
 
 /**
  * Says in one line why something failed: the message of the innermost cause. An ORM wraps its driver's error in one
- * that has only the query and its parameters, and Node.js reports a refused connection as an empty AggregateError.
- *
- * @param depth - how many causes to follow: they may form a cycle
+ * that has only the query and its parameters.
  */
-export function rootCauseOf (thrown: unknown, depth = 8): string {
+export function rootCauseOf (thrown: unknown, depth = MAX_WRAPPERS): string {
   try {
-    const { errors, cause = errors?.[0] } = thrown as { errors?: Error[], cause?: Partial<Error> }
+    const cause = wrappedBy(thrown)
     const inner = depth > 0 && cause?.message !== undefined ? rootCauseOf(cause, depth - 1) : ''
     return inner || messageOf(thrown).replaceAll(/\s+/g, ' ').trim()
   } catch {
@@ -83,6 +94,7 @@ export function show (value: unknown): string {
   }
   if (typeof value === 'bigint') return `${value}n`
   if (value === null || ['number', 'boolean', 'undefined'].includes(typeof value)) return String(value)
+  if (isTemporalDuration(value)) return `the duration ${String(value)}`
   if (Array.isArray(value)) return `an array of ${value.length}`
   return typeof value === 'function' ? 'a function' : Object.prototype.toString.call(value)
 }

@@ -4,7 +4,7 @@ import { AbortError, type PeerId } from '@libp2p/interface'
 import { MAX_MESSAGE_BYTES, MAX_VALUE_BYTES } from '../../util/constants.ts'
 import {
   CodecError, ConnectionLostError, GroupNotFoundError, InvalidationIncompleteError, LoadError, OverloadedError,
-  ValueTooLargeError, messageOf, type HttpFields
+  ValueTooLargeError, messageOf, rootCauseOf, type HttpFields
 } from '../../base/errors.ts'
 import { parsePeerId } from '../../transport/addresses.ts'
 import { messagePack } from '../../memory/codec/index.ts'
@@ -32,12 +32,13 @@ const codec = messagePack<Record<string, unknown>>()
 const HTTP_FIELDS: ReadonlyArray<keyof HttpFields> = ['status', 'statusCode', 'expose', 'headers']
 /** Properties that are sent, although they are not enumerable. */
 const HIDDEN_FIELDS = ['name', 'circle']
+const HIDDEN = { configurable: true, writable: true }
 /** Limit on one property: enough for a `code` or a `status`, not for the whole request that failed. */
 const MAX_DETAIL_BYTES = 1_024
 
 /**
  * Encodes an error's plain-data properties other than its message: `code`, `status` and the like, even if inherited.
- * Includes its name or class name, unless that is 'Error'.
+ * Includes its name or class name, unless that is 'Error', and the message of its innermost cause, for the log.
  */
 function detailsOf (thrown: unknown): Uint8Array | undefined {
   if (typeof thrown !== 'object' || thrown === null) return undefined
@@ -57,6 +58,9 @@ function detailsOf (thrown: unknown): Uint8Array | undefined {
       // a getter threw, or the value cannot be encoded: skip it, the message still arrives
     }
   }
+  const cause = rootCauseOf(thrown)
+  const isWrapper = cause !== rootCauseOf(thrown, 0)
+  if (isWrapper && codec.encode({ cause }).byteLength <= Math.min(left, MAX_DETAIL_BYTES)) details.cause = cause
   return Object.keys(details).length === 0 ? undefined : codec.encode(details)
 }
 
@@ -91,9 +95,10 @@ function causeOf (message: string, details: Uint8Array | undefined): Error {
   if (details === undefined) return cause
   try {
     for (const [name, value] of Object.entries(codec.decode(details))) {
-      if (name === 'name' ? typeof value === 'string' : isDetail(name)) {
+      if (name === 'cause') Object.defineProperty(cause, name, { ...HIDDEN, value: new Error(messageOf(value)) })
+      else if (name === 'name' ? typeof value === 'string' : isDetail(name)) {
         const enumerable = !HIDDEN_FIELDS.includes(name)
-        Object.defineProperty(cause, name, { value, enumerable, configurable: true, writable: true })
+        Object.defineProperty(cause, name, { ...HIDDEN, value, enumerable })
       }
     }
   } catch {
