@@ -5,7 +5,6 @@
 // So a hit costs nothing, and storing a value usually one comparison.
 
 import { UNSET_TTL } from '../util/constants.ts'
-import { outside } from '../util/outside.ts'
 import { COPY, FALLBACK, NONE, type EntryTable } from './entry-table.ts'
 import { FallbackLease } from './lease.ts'
 import type { Clock, Timer } from '../util/clock.ts'
@@ -123,8 +122,7 @@ export class Expiry {
     clock.clearTimeout(this.timer)
     this.timerDue = due
     if (due === Infinity) return
-    // a timer would keep the async context of the request that has stored the value
-    this.timer = outside(() => clock.setTimeout(this.step, Math.min(MAX_DELAY, Math.max(0, due - clock.now()))))
+    this.timer = clock.setTimeout(this.step, Math.min(MAX_DELAY, Math.max(0, due - clock.now())))
   }
 
   private readonly step = (): void => {

@@ -7,7 +7,6 @@
 // a load is slower than usual, so it is repeated only if its result is known to be removed already.
 
 import { AbortError } from '@libp2p/interface'
-import { outside } from '../../util/outside.ts'
 import { RELEASED } from './load-request.ts'
 import type { Timer } from '../../util/clock.ts'
 import type { BackOff } from './back-off.ts'
@@ -35,7 +34,7 @@ export class OverdueLoads<V> {
 
   /** Call this when a load starts. */
   watch (): void {
-    this.timer ??= outside(() => this.group.clock.setTimeout(() => { void this.check() }, CHECK_INTERVAL))
+    this.timer ??= this.group.clock.setTimeout(() => { void this.check() }, CHECK_INTERVAL)
   }
 
   /** Lets others load the key of a turn that has outlasted `loadTimeout`. Its own result may still be stored. */

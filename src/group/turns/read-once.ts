@@ -7,8 +7,11 @@ import { LoadError } from '../../base/errors.ts'
 /** Deep enough for the stream in `error.cause.response.data`. */
 const MAX_DEPTH = 3
 
-/** The maker that threw each such value. Once the value has been read, it no longer shows what it was. */
-const throwers = new WeakMap<object, object>()
+/**
+ * The maker that threw each such value. Once the value has been read, it no longer shows what it was. A value
+ * may be remembered for longer than the request that its maker holds.
+ */
+const throwers = new WeakMap<object, WeakRef<object>>()
 
 /** What Responses, Requests, streams and iterators say about themselves, in any realm or library. */
 interface Readable { bodyUsed?: unknown, body?: unknown, locked?: unknown, readable?: unknown, next?: unknown }
@@ -16,7 +19,7 @@ interface Readable { bodyUsed?: unknown, body?: unknown, locked?: unknown, reada
 /** Call this when a maker has failed, before any caller gets the error. */
 export function noteThrown (maker: object, err: unknown): void {
   try {
-    if (err instanceof LoadError && isReadOnce(err.cause, 0)) throwers.set(err.cause as object, maker)
+    if (err instanceof LoadError && isReadOnce(err.cause, 0)) throwers.set(err.cause as object, new WeakRef(maker))
   } catch {
     // a getter or a proxy may throw anything
   }
@@ -24,7 +27,8 @@ export function noteThrown (maker: object, err: unknown): void {
 
 /** Whether the cause of an error is only for the caller of another maker. */
 export function isForAnother (maker: object | undefined, err: unknown): boolean {
-  return err instanceof LoadError && (throwers.get(err.cause as object) ?? maker) !== maker
+  const thrower = err instanceof LoadError ? throwers.get(err.cause as object) : undefined
+  return thrower !== undefined && (maker === undefined || thrower.deref() !== maker)
 }
 
 function isReadOnce (value: unknown, depth: number): boolean {
