@@ -5,6 +5,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { versionOption } from '../base/validation.ts'
 import { callersOf } from '../util/call-sites.ts'
+import { readSystemFile } from '../util/system-file.ts'
 
 /** 48 bits. The version travels with each result. */
 const DIGEST_LENGTH = 8
@@ -31,7 +32,7 @@ export function defaultVersionOf (fn: (...args: never[]) => unknown): string | u
 /** The build's folder may have any name, but the calling bundle lies in it. */
 function findBuildId (): string | undefined {
   const bundles = callersOf(findBuildId, MAX_CALLERS).flatMap(caller => caller.getFileName() ?? [])
-  const folder = [...bundles.flatMap(foldersAbove), '.next'].find(each => existsSync(join(each, 'BUILD_ID')))
+  const folder = [...bundles.flatMap(foldersAbove), '.next'].find(each => readSystemFile(join(each, 'BUILD_ID')) !== '')
   return folder === undefined ? undefined : buildIdIn(folder)
 }
 

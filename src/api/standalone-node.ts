@@ -20,6 +20,7 @@ import { secureCluster } from '../transport/cluster-security.ts'
 import { settingsOf, INIT_OPTIONS } from './settings.ts'
 import { StandaloneService, type StandaloneComponents } from './standalone-service.ts'
 import { functionOption, optionsObject, refuse } from '../base/validation.ts'
+import { requireNetwork } from '../base/permissions.ts'
 import { listenByDefault, parseAddress } from '../transport/addresses.ts'
 import { warnOnce } from '../util/warnings.ts'
 import { isForRequests } from '../rpc/wire/versions.ts'
@@ -51,6 +52,7 @@ export async function createGroupcache (options: GroupcacheOptions = {}): Promis
   }
   const transport = tcp({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0, listenOpts: OWN_PORT })
   const cache = await buildStandalone({ init, addresses, ranges, transport, privateKey, secret, allow, metrics })
+  if (addresses.listen.length > 0 || init.discovery?.length !== 0) await requireNetwork('listen and discovery')
   await cache.start()
   await cache.ownersFound()
   if (secret === undefined && allow === undefined && addresses.listen.some(isExposed)) {

@@ -47,7 +47,11 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
       beforeStart: () => { this.beforeStart() },
       start: async () => {
         gonePeers.start()
-        await super.start()
+        await super.start().catch(async (err: unknown) => {
+          // libp2p stops its other services at the first failure, and gossipsub ignores a stop while it is starting
+          await new Promise<void>(nextRound)
+          throw err
+        })
       },
       afterStart: () => this.afterStart(),
       beforeStop: () => this.beforeStop(),

@@ -4,11 +4,12 @@ import { Resolver, lookup } from 'node:dns/promises'
 import {
   durationOption, functionOption, hostnameOption, objectOption, optionsObject, portOption
 } from '../base/validation.ts'
+import { requireReadAccess } from '../base/permissions.ts'
 import { PORT_RANGE, parseAddresses } from '../transport/port-ranges.ts'
 import { FailureFilter } from '../base/failure-filter.ts'
 import { NameRecords, type NameResolver } from './name-records.ts'
 import { polling } from './polling.ts'
-import { searchNames } from './search-domains.ts'
+import { RESOLV_CONF, searchNames } from './search-domains.ts'
 import type { Duration } from '../base/types/group.ts'
 import type { Discovery } from '../base/types/groupcache.ts'
 import type { Clock } from '../util/clock.ts'
@@ -93,6 +94,8 @@ export function dns (init: DnsInit): Discovery {
   const interval = durationOption('dns interval', known.interval, 10_000)
   const { resolver } = known
   if (resolver !== undefined) checkResolver(resolver)
+  // the system's own look-up applies the search domains, but not to SRV records
+  else if (hostname.startsWith('_') && !hostname.endsWith('.')) requireReadAccess('dns hostname', RESOLV_CONF)
   return context => {
     const records = new NameRecords(hostname, port)
     const filter = new FailureFilter()

@@ -2,11 +2,13 @@
 
 import { readSystemFile } from '../util/system-file.ts'
 
+export const RESOLV_CONF = '/etc/resolv.conf'
+
 /**
  * Returns the names to ask for, in order. A name with fewer dots than `ndots` is tried with the search domains first:
  * in Kubernetes `cache.shop` means a service, even though a public host may have that name too.
  */
-export function searchNames (name: string, config = readSystemFile('/etc/resolv.conf'), env = process.env): string[] {
+export function searchNames (name: string, config = readSystemFile(RESOLV_CONF), env = process.env): string[] {
   if (name.endsWith('.')) return [name]
   const settings = config.replaceAll(/[#;].*/g, '')
   // The last setting wins, and the environment overrides the file.

@@ -7,6 +7,11 @@ import { readSystemFile } from './system-file.ts'
 
 /** Share of a cache's bytes that is on V8's heap when all of its values are in use. The rest is encoded, outside it. */
 const ON_HEAP = 1 / 2
+const MIB = 1024 * 1024
+/** V8's young generation takes as much as this many semi-spaces. */
+const SEMI_SPACES = 3
+/** The old generation is taken to have at least this share of the heap, because other runtimes divide it differently. */
+const MIN_OLD_SHARE = 1 / 8
 
 /**
  * For cgroup versions 2 and 1: the line of /proc/self/cgroup that names the process's cgroup, where the hierarchy is
@@ -25,26 +30,42 @@ const LIMIT = /^(?:hierarchical_memory_limit )?(\d+|max)$/m
 
 /**
  * Bytes of memory available to this process, by the smallest of three limits: the container's, the machine's, or that
- * of V8's heap, which `--max-old-space-size` and the limits of a worker thread set.
+ * of V8's heap.
  *
  * @param container - 0 = there is none
  */
 export function availableMemory ({
   container = cgroupLimit() ?? containerMemory() ?? 0,
   machine = machineMemory() ?? Infinity,
-  heap = getHeapStatistics().heap_size_limit
+  heap = oldSpaceLimit()
 } = {}): number {
   return Math.min(machine, ...[container, heap / ON_HEAP].filter(limit => limit > 0))
 }
 
 /**
  * Bytes of V8's heap for objects that live long. V8 reports only the sum with the young generation, which is most of a
- * small heap on newer versions of Node.js.
+ * small heap. The old generation can be sized in many ways, some of which leave no trace, so this subtracts the young.
  */
-export function oldSpaceLimit (flags = `${process.env.NODE_OPTIONS} ${process.execArgv.join(' ')}`): number {
-  const given = Number([...flags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1)?.[1])
-  const mebibytes = given || (resourceLimits.maxOldGenerationSizeMb ?? Infinity)
-  return Math.min(getHeapStatistics().heap_size_limit, mebibytes * 1024 * 1024)
+export function oldSpaceLimit (): number {
+  const total = getHeapStatistics().heap_size_limit
+  const [heap, old] = [sizeFlag('heap'), sizeFlag('old-space')]
+  if (heap !== undefined && old !== undefined) return old
+  return Math.max(total - SEMI_SPACES * semiSpaceSize(heap), MIN_OLD_SHARE * total)
+}
+
+/** V8's rule for the bytes of a semi-space. @param heap - the value of `--max-heap-size` */
+function semiSpaceSize (heap: number | undefined): number {
+  const { maxYoungGenerationSizeMb: ofThread } = resourceLimits
+  const planned = heap ?? Math.min(machineMemory() ?? Infinity, containerMemory() || Infinity) / 4
+  const byDefault = Math.min(Math.max(planned / 32, 2 * MIB), 32 * MIB)
+  const size = sizeFlag('semi-space') ?? (ofThread === undefined ? byDefault : ofThread * MIB / SEMI_SPACES)
+  return 2 ** Math.ceil(Math.log2(size))
+}
+
+/** The bytes of V8's flag `--max-NAME-size`, if it is given. */
+function sizeFlag (name: string): number | undefined {
+  const flags = `${process.env.NODE_OPTIONS} ${process.execArgv.join(' ')}`.replaceAll('_', '-')
+  return Number([...flags.matchAll(new RegExp(`-max-${name}-size="?(\\d+)`, 'g'))].at(-1)?.[1]) * MIB || undefined
 }
 
 /**

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { createApp, type HttpApp } from './app.ts'
 import { serverSettings, type HttpServerOptions } from './options.ts'
 import type { Server, ServerResponse } from 'node:http'
+import { requireNetwork } from '../../base/permissions.ts'
 import type { Group } from '../../base/types/group.ts'
 
 /** What {@link createHttpServer} returns. */
@@ -50,6 +51,7 @@ const MAX_HEADER_BYTES = 256 * 1024
  */
 export async function createHttpServer (options: HttpServerOptions): Promise<HttpServer> {
   const settings = serverSettings(options)
+  await requireNetwork('the HTTP server')
   let app: HttpApp
   const server = serve({
     fetch: (request, env) => app.fetch(request, env),

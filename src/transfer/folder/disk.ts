@@ -33,8 +33,9 @@ export function diskStorage (folder: string): Storage {
       await mkdir(folder, { recursive: true, mode: 0o700 })
       await appendFile(path, '', { mode: 0o600 })
       await syncNames(folder)
-      // a full disk may have room for the name alone, and that is enough for a marker
-      await appendFile(path, `process ${process.pid} of ${await pidSpace()}\n`).catch((err: unknown) => {
+      // A full disk may have room for the name alone, and that is enough for a marker. The write is synchronous, which
+      // on a journaling file system also saves the name where the folder cannot be synced
+      await appendFile(path, `process ${process.pid} of ${await pidSpace()}\n`, { flag: 'as' }).catch((err: unknown) => {
         if (!isFull(err)) throw err
       })
     },
@@ -67,8 +68,8 @@ export function isFull (err: unknown): boolean {
   return ['ENOSPC', 'EDQUOT', 'EFBIG'].includes((err as NodeJS.ErrnoException).code ?? '')
 }
 
-/** Codes of systems that cannot sync a folder: Windows, and some network and FUSE file systems. */
-const NO_SYNC = ['EISDIR', 'EPERM', 'EINVAL', 'ENOTSUP', 'ENOSYS']
+/** Codes where a folder cannot be synced: on Windows, on some network and FUSE file systems, and with `--permission`. */
+const NO_SYNC = ['EISDIR', 'EPERM', 'EINVAL', 'ENOTSUP', 'ENOSYS', 'ERR_ACCESS_DENIED']
 
 /** Resolves when the disk has the names of the files in a folder. */
 async function syncNames (folder: string): Promise<void> {

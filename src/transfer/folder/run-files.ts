@@ -1,6 +1,7 @@
 // Lists the runs in a folder, marks this process's own, and deletes what earlier ones have left.
 
 import { messageOf } from '../../base/errors.ts'
+import { isDenied } from '../../base/permissions.ts'
 import { orWarn, type SavedValuesInit } from './context.ts'
 import { ABOUT, aliveName, endedName, isEnded, partName, runsIn } from './names.ts'
 import { nameOfRun, type Run } from './runs.ts'
@@ -35,7 +36,7 @@ export class RunFiles {
    * 3. The next one restores the removed value.
    *
    * @returns false = this run cannot use the folder
-   * @throws if it can do neither
+   * @throws if it can do neither, or lacks a flag of `--permission`
    */
   async mark (began: number): Promise<boolean> {
     const { storage, warn } = this.#init
@@ -44,6 +45,7 @@ export class RunFiles {
       await storage.mark(aliveName(this.own))
       return true
     } catch (err) {
+      if (isDenied(err)) throw err
       await this.#removeOlder().catch(async () => {
         for (const path of await this.older()) await storage.revoke(`${path}/${ABOUT}`)
       })

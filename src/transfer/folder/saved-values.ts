@@ -6,6 +6,7 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { pause, within } from '../../util/clock.ts'
 import { FOLDER_WINDOW, MAX_MEMBERS } from '../../util/constants.ts'
 import { messageOf } from '../../base/errors.ts'
+import { isDenied, missingPermission } from '../../base/permissions.ts'
 import { putLast } from '../../util/limits.ts'
 import { orWarn, type SavedValuesInit } from './context.ts'
 import { aliveName, isEnded, nextNumber, runsIn } from './names.ts'
@@ -45,6 +46,7 @@ export class SavedValues {
     this.#restorable = undefined
     this.#since = { now: this.#init.clock.now(), moment: this.#init.moment() }
     const before = await this.#mark().catch((cause: unknown) => {
+      if (isDenied(cause)) throw missingPermission('folder', '--allow-fs-read=FOLDER/* --allow-fs-write=FOLDER/*', cause)
       const problem = 'folder: expected a directory that this process can write to, or one without saved values, ' +
         `but got ${messageOf(cause)}. Make it writable, or empty it`
       throw Object.assign(new InvalidParametersError(problem), { cause })
