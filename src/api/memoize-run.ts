@@ -7,7 +7,7 @@ import { UnknownArgumentsError, show } from '../base/errors.ts'
 import { guardScopes } from '../base/scope.ts'
 import { unscopedKey } from '../base/scoped-keys.ts'
 import { copyData } from '../memory/codec/index.ts'
-import { toMilliseconds } from '../base/validation.ts'
+import { givenTtl } from '../base/validation.ts'
 import { onlyReturnsArray, sourceOf } from '../util/source-text.ts'
 import { DOUBTS } from './memoize-doubts.ts'
 import { decodeArguments } from './memoize-key.ts'
@@ -56,7 +56,7 @@ export function runnerOf<V> (definition: Definition<V>, onUncached: (doubt: Doub
     }
     if (typeof ttl === 'function') {
       // `expiresAt - Date.now()` is negative for a result that has expired already
-      setTtl(Math.max(0, toMilliseconds('ttl', ttl(value, ...args))))
+      setTtl(Math.max(0, givenTtl(ttl(value, ...args))))
     }
     return value
   }

@@ -142,11 +142,11 @@ function toBytes (what: string, value: unknown): unknown {
   return typeof value === 'string' ? quantity(what, value, SIZE_UNITS) : value
 }
 
-/** Converts any form of a duration. The caller checks the range. */
+/** Converts any form of a duration. The caller checks the range. @returns NaN for a value of another type */
 export function toMilliseconds (what: string, value: unknown): number {
   if (typeof value === 'number') return value
   if (typeof value === 'string') return quantity(what, value, DURATION_UNITS)
-  if (!isTemporalDuration(value)) refuse(what, 'a number, a string with a unit, or a Temporal.Duration', value)
+  if (!isTemporalDuration(value)) return NaN
   return temporalMilliseconds(value) ?? refuse(what, 'a duration without months or years, whose lengths vary', value)
 }
 
@@ -186,7 +186,7 @@ export function lifetime (what: string, value: unknown): number {
 /** The ttl that a caller gives a value. A negative one means that its time is over: the key is to be removed. */
 export function givenTtl (value: unknown): number {
   const ms = toMilliseconds('ttl', value)
-  return ms < 0 ? ms : lifetime('ttl', ms)
+  return Number.isNaN(ms) ? refuse('ttl', 'a number of 0 or more', value) : ms
 }
 
 export function lifetimeOption (what: string, value: unknown, fallback: number): number {

@@ -162,7 +162,7 @@ function staleOption<V> (what: string, value: GroupOptions<V>['staleIfError']): 
   const warnOnce = deduplicated(warn)
   return cached => {
     try {
-      return toMilliseconds('its result', value(cached) ?? 0)
+      return toMilliseconds('its result', value(cached))
     } catch (err) {
       warnOnce('GROUPCACHE_STALE_FUNCTION', `a ${what} function failed, which counts as 0: ${messageOf(err)}`)
       return 0
