@@ -63,9 +63,8 @@ export function messageOf (thrown: unknown, depth = MAX_WRAPPERS): string {
   try {
     // `message` may be of any type, and reading it may throw. An error of another realm, or a plain object, fails
     // `instanceof Error`
-    const isError = thrown instanceof Error || typeof (thrown as Partial<Error> | null | undefined)?.message === 'string'
-    if (!isError) return String(thrown)
-    const { name, message } = thrown as { name: unknown, message: unknown }
+    const { name, message } = Object(thrown) as { name: unknown, message: unknown }
+    if (!(thrown instanceof Error) && typeof message !== 'string') return String(thrown)
     const inner = depth > 0 && (message === '' || name === 'SuppressedError') ? wrappedBy(thrown) : undefined
     return inner === undefined ? String(message) : messageOf(inner, depth - 1)
   } catch {

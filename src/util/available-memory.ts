@@ -10,7 +10,7 @@ const ON_HEAP = 1 / 2
 const MIB = 1024 * 1024
 /** V8's young generation takes as much as this many semi-spaces. */
 const SEMI_SPACES = 3
-/** The old generation is taken to have at least this share of the heap, because other runtimes divide it differently. */
+/** The least share of the heap that counts as old generation. Other runtimes divide their heaps differently. */
 const MIN_OLD_SHARE = 1 / 8
 
 /**

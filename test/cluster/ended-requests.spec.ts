@@ -40,7 +40,8 @@ const SERVICES: Record<string, (cache: StandaloneGroupcache) => Handler> = {
     ({ id, error: await driverError() }), { context: 'caller', key: id => id }),
   'results that are read again': cache => async id => {
     const group = cache.group<unknown>('g')
-    for (let i = 0; i < 5; i++) await group.getOrSet(id, async () => ({ error: await driverError() }), { timeout: '1m' })
+    const make = async (): Promise<object> => ({ error: await driverError() })
+    for (let i = 0; i < 5; i++) await group.getOrSet(id, make, { timeout: '1m' })
   },
   'stale values whose renewal fails': cache => {
     const group = cache.group<number>('g', { staleIfError: '1h' })

@@ -44,8 +44,8 @@ describe('a Temporal.Duration', () => {
   /** Each stores the key `k` with a ttl, and returns the group. */
   const TTLS: Record<string, (cache: Groupcache, ttl: Duration) => Promise<Group<unknown, undefined>>> = {
     'a group': (cache, ttl) => stored(cache.group<unknown>('g', { ttl }), group => group.set('k', 1)),
-    setTtl: (cache, ttl) =>
-      stored(cache.group<unknown>('g', { load: (_key, { setTtl }) => { setTtl(ttl); return 1 } }), group => group.get('k')),
+    setTtl: (cache, ttl) => stored(
+      cache.group<unknown>('g', { load: (_key, { setTtl }) => { setTtl(ttl); return 1 } }), group => group.get('k')),
     set: (cache, ttl) => stored(cache.group('g'), group => group.set('k', 1, { ttl })),
     setMany: (cache, ttl) => stored(cache.group('g'), group => group.setMany([['k', 1]], { ttl })),
     getOrSet: (cache, ttl) => stored(cache.group('g'), group => group.getOrSet('k', () => 1, { ttl })),

@@ -24,7 +24,8 @@ describe("the limit of the heap's old space", () => {
   const WAYS: Record<string, Parameters<typeof run>> = {
     'its own flag': [['--max-old-space-size=128'], PRINT],
     'a percentage': [[`--max-old-space-size-percentage=${percent}`, '--max-old-space-size=64'], PRINT],
-    'a variable that is gone': [[], `delete process.env.NODE_OPTIONS; ${PRINT}`, { NODE_OPTIONS: '--max-old-space-size=128' }],
+    'a variable that is gone':
+      [[], `delete process.env.NODE_OPTIONS; ${PRINT}`, { NODE_OPTIONS: '--max-old-space-size=128' }],
     'a flag next to a large semi-space': [['--max_old_space_size=128', '--max_semi_space_size=100'], PRINT],
     'the whole heap and a semi-space': [['--max-heap-size=176', '--max-semi-space-size=16'], PRINT],
     'the whole heap and its own flag': [['--max-heap-size=320', '--max-old-space-size=128'], PRINT],
@@ -52,7 +53,8 @@ describe('under --permission', function () {
     return run(flags, `
       import { createGroupcache, dns } from 'groupcache'
       try {
-        await using cache = await createGroupcache({ cluster: 'shop', listen: ['127.0.0.1:0'], discovery: [], ${options} })
+        const options = { cluster: 'shop', listen: ['127.0.0.1:0'], discovery: [], ${options} }
+        await using cache = await createGroupcache(options)
         const carts = cache.group('carts')
         await cache.ready({ allowAlone: true })
         ${work}
@@ -64,7 +66,8 @@ describe('under --permission', function () {
   it('a folder keeps its values', async () => {
     const flags = [...BASE, '--allow-net', `--allow-fs-read=${folder}/*`, `--allow-fs-write=${folder}/*`]
     await start(flags, `folder: ${JSON.stringify(folder)}`, "await carts.set('ada', 'kept')")
-    expect(await start(flags, `folder: ${JSON.stringify(folder)}`, "console.log(await carts.get('ada'))")).to.equal('kept')
+    expect(await start(flags, `folder: ${JSON.stringify(folder)}`, "console.log(await carts.get('ada'))"))
+      .to.equal('kept')
   })
 
   for (const [given, missing] of [['read', 'write'], ['write', 'read']]) {

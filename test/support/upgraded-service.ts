@@ -48,7 +48,8 @@ const calls = {
       }
     })
     sessions = cache.group<Map<string, string>>('sessions', { copies: 2, ttl: '100d' })
-    findRow = cache.memoize('findRow', async ({ id }: { id: string }) => new Row(await rows.get(id)), { classes: [Row] })
+    const find = async ({ id }: { id: string }): Promise<Row> => new Row(await rows.get(id))
+    findRow = cache.memoize('findRow', find, { classes: [Row] })
     await cache.ready({ allowAlone: true })
     return cache.multiaddrs.map(String)
   },

@@ -35,7 +35,8 @@ export function diskStorage (folder: string): Storage {
       await syncNames(folder)
       // A full disk may have room for the name alone, and that is enough for a marker. The write is synchronous, which
       // on a journaling file system also saves the name where the folder cannot be synced
-      await appendFile(path, `process ${process.pid} of ${await pidSpace()}\n`, { flag: 'as' }).catch((err: unknown) => {
+      const text = `process ${process.pid} of ${await pidSpace()}\n`
+      await appendFile(path, text, { flag: 'as' }).catch((err: unknown) => {
         if (!isFull(err)) throw err
       })
     },
@@ -68,7 +69,7 @@ export function isFull (err: unknown): boolean {
   return ['ENOSPC', 'EDQUOT', 'EFBIG'].includes((err as NodeJS.ErrnoException).code ?? '')
 }
 
-/** Codes where a folder cannot be synced: on Windows, on some network and FUSE file systems, and with `--permission`. */
+/** Codes where a folder cannot be synced: Windows, some network and FUSE file systems, and `--permission`. */
 const NO_SYNC = ['EISDIR', 'EPERM', 'EINVAL', 'ENOTSUP', 'ENOSYS', 'ERR_ACCESS_DENIED']
 
 /** Resolves when the disk has the names of the files in a folder. */

@@ -46,7 +46,8 @@ export class SavedValues {
     this.#restorable = undefined
     this.#since = { now: this.#init.clock.now(), moment: this.#init.moment() }
     const before = await this.#mark().catch((cause: unknown) => {
-      if (isDenied(cause)) throw missingPermission('folder', '--allow-fs-read=FOLDER/* --allow-fs-write=FOLDER/*', cause)
+      const flags = '--allow-fs-read=FOLDER/* --allow-fs-write=FOLDER/*'
+      if (isDenied(cause)) throw missingPermission('folder', flags, cause)
       const problem = 'folder: expected a directory that this process can write to, or one without saved values, ' +
         `but got ${messageOf(cause)}. Make it writable, or empty it`
       throw Object.assign(new InvalidParametersError(problem), { cause })
