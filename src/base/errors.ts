@@ -51,8 +51,9 @@ const MAX_WRAPPERS = 8
 
 /** The error that another one stands for. The first failure in a block with `using` is the suppressed one. */
 function wrappedBy (thrown: unknown): Partial<Error> | undefined {
-  const { name, suppressed, error, errors, cause } = thrown as Partial<SuppressedError & AggregateError>
-  return (name === 'SuppressedError' ? suppressed ?? error : cause ?? errors?.[0]) as Partial<Error> | undefined
+  const { name, errors } = thrown as { name?: unknown, errors?: Error[] }
+  const { suppressed, error, cause } = thrown as Record<string, Partial<Error> | undefined>
+  return name === 'SuppressedError' ? suppressed ?? error : cause ?? errors?.[0]
 }
 
 /**
