@@ -52,17 +52,23 @@ interface HandleHost {
 }
 
 export class GroupHandle<V> implements Group<V> {
-  readonly #group: CacheGroup<V>
+  readonly #state: CacheGroup<V>
   readonly #host: HandleHost
   readonly #spellings = new OpenSpellings()
 
   constructor (group: CacheGroup<V>, host: HandleHost) {
-    this.#group = group
+    this.#state = group
     this.#host = host
   }
 
+  /** A call reaches its group only through this accessor, and so follows every write that the mailbox has received. */
+  get #group (): CacheGroup<V> {
+    this.#state.peers.mailbox.empty()
+    return this.#state
+  }
+
   get name (): string {
-    return this.#group.name
+    return this.#state.name
   }
 
   /** See integrations/internals.ts. */
@@ -95,6 +101,8 @@ export class GroupHandle<V> implements Group<V> {
         .then(found => found === 'stalled' ? undefined : found.value)
     },
     hedgedGets: (): number => this.#group.counts.hedgedGets,
+    /** Calls those listeners for the removals that have resolved while the event loop was blocked. */
+    hearRemovals: (): void => { this.#state.peers.mailbox.empty() },
     onRemoval: (listener: (removal: Removal) => void): void => { this.#group.onRemoval.push(listener) },
     /** Asks in this tick, so it may not see the removals of this process that are in progress. */
     has: async (key: string): Promise<boolean> =>
@@ -136,10 +144,11 @@ export class GroupHandle<V> implements Group<V> {
   /** Not async: an async function would add half the cost of a hit. */
   #get (key: string, options: GetOptions | undefined, report?: GetReport): Promise<V> {
     try {
-      key = storedKey(key, this.#group)
+      const group = this.#group
+      key = storedKey(key, group)
       const wait = waitOptions(options)
-      if (this.#group.settings.verify > 0) this.#verifyLoaded(key)
-      return this.#group.isMemoized ? this.#getByKey(key, wait, report) : this.#group.reader.get(key, wait, report)
+      if (group.settings.verify > 0) this.#verifyLoaded(key)
+      return group.isMemoized ? this.#getByKey(key, wait, report) : group.reader.get(key, wait, report)
     } catch (err) {
       // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- as an async function does
       return Promise.reject(err)
@@ -222,11 +231,12 @@ export class GroupHandle<V> implements Group<V> {
   #getOrSet (
     key: string, load: (context: LoadContext<V>) => V | Promise<V>, options?: GetOrSetOptions
   ): V | Promise<V> {
-    key = storedKey(key, this.#group)
+    const group = this.#group
+    key = storedKey(key, group)
     if (typeof load !== 'function') refuseKey('load', 'a function', load)
     const wait = waitOptions(options, ['ttl', 'tags', 'context'])
     const context = contextOption(options?.context)
-    this.#group.noteClosure()
+    group.noteClosure()
     const makerOf = (): Maker<V> => {
       const run = context === 'none' ? guardScopes(load) : load
       const make: Maker<V>['make'] = loadContext => run(loadContext)
@@ -276,7 +286,8 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   peek (key: string): V | undefined {
-    return peek(this.#group, storedKey(key, this.#group))
+    const group = this.#group
+    return peek(group, storedKey(key, group))
   }
 
   // ---- changing ----

@@ -21,6 +21,8 @@ export interface NodeEvents {
   member: [
     kind: 'join' | 'leave' | 'fail', member: Member, facts: { isClient: boolean, hasEnded?: boolean | undefined }
   ]
+  /** The record of a member is about to be added, changed or removed. */
+  changing: [id: string]
   /** The ring of some group has changed. Emitted once for all changes of a tick. */
   ring: []
   /**

@@ -57,6 +57,7 @@ export class Roster {
       return
     }
     if (this.isExcluded(record.id)) return
+    this.#node.events.emit('changing', record.id)
     const isNew = !this.view.has(record.id)
     const put = this.view.put(record)
     if (put === undefined) return
@@ -67,6 +68,7 @@ export class Roster {
   }
 
   drop (id: string, kind: 'leave' | 'fail', hasEnded?: boolean): void {
+    this.#node.events.emit('changing', id)
     const [isClient, isPeer] = [this.view.isClient(id), this.view.isPeer(id)]
     const removed = this.view.remove(id, kind === 'leave' ? 'left' : 'dead')
     if (removed === undefined) return

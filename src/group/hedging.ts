@@ -7,6 +7,8 @@ import type { GroupSettings } from './settings.ts'
 
 /** By default, a get waits for a stalled member for at least this many typical loads, so expensive loads run once. */
 const HEDGE_LOADS = 10
+/** Replaces DEFAULT_HEDGE for a member that was blocked before the get began, and so not by the get's own load. */
+const BLOCKED_HEDGE = DEFAULT_HEDGE / 5
 
 interface HedgedGroup {
   readonly settings: Pick<GroupSettings<unknown>, 'hedge'>
@@ -27,14 +29,21 @@ export class Hedging {
    * @returns a function that ends the wait, unless nothing is watched
    */
   whenStalled (member: string, onStall: () => void): (() => void) | undefined {
-    const delay = this.delay
-    return delay === Infinity ? undefined : this.group.peers.network.peer(member).stalls.watch(delay, onStall)
+    const { peers, times } = this.group
+    const { mailbox, stalls } = peers.network.peer(member)
+    const delay = this.delayOfAtLeast(mailbox.isBlocked && times.typical > 0 ? BLOCKED_HEDGE : DEFAULT_HEDGE)
+    return delay === Infinity ? undefined : stalls.watch(delay, onStall)
   }
 
   /** Milliseconds; Infinity for `hedge: false`. */
   get delay (): number {
+    return this.delayOfAtLeast(DEFAULT_HEDGE)
+  }
+
+  /** @param least - applies only if the option is not set */
+  private delayOfAtLeast (least: number): number {
     const { settings, times } = this.group
-    const { hedge = Math.max(DEFAULT_HEDGE, HEDGE_LOADS * times.typical) } = settings
+    const { hedge = Math.max(least, HEDGE_LOADS * times.typical) } = settings
     return hedge === false ? Infinity : hedge
   }
 

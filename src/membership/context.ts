@@ -43,6 +43,8 @@ export interface NewsBatch {
 export interface MembershipTransport {
   /** Gossips a record to all members, best effort. */
   publish (record: MemberRecord): void
+  /** Whether the verdict on a silent member can wait; see {@link PeerMailbox.isHarmlesslyBlocked}. @default no */
+  isHarmlesslyBlocked? (id: string): boolean
   /** Exchanges whole tables with a member, and passes its table to Membership.learn. Logs and rejects on failure. */
   exchange (id: string): Promise<void>
   /**

@@ -244,7 +244,7 @@ export class MemberStates {
 
   /** A member has answered neither a direct nor an indirect probe. */
   silent (id: string): void {
-    const { self, table, awake, accuse } = this.#init
+    const { self, table, awake, accuse, transport } = this.#init
     const known = table.get(id)
     if (!isPresent(known)) return
     const reported = this.#reported.get(id)
@@ -253,7 +253,8 @@ export class MemberStates {
     if (reported !== undefined && supersedes(reported, known)) {
       this.#apply(reported)
     } else if (this.#lastProbed.has(id)) {
-      this.declareDead(id)
+      // the suspicion goes on, so the verdict follows the first probe after a write has begun to wait
+      if (transport.isHarmlesslyBlocked?.(id) !== true) this.declareDead(id)
     } else {
       const record: MemberRecord = { ...known, state: 'suspect' }
       this.#apply(record)

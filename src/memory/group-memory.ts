@@ -393,14 +393,17 @@ export class GroupMemory<V> {
    * Lets a fresh owned value end in `ttl` milliseconds.
    * @returns false if there is none, or that would shorten its lifetime, which its copies might then outlast
    */
-  extend (key: string, ttl: number, now: number): boolean {
-    const slot = this.find(key, now, 'owned')
+  extend (key: string, ttl: number, now: number, role: 'owned' | 'replica' = 'owned'): boolean {
+    const slot = this.find(key, now, role)
     if (slot === NONE) return false
     ttl = this.ttlOf(ttl, 0)
     const earlierBy = (this.table.freshUntil[slot] as number) - (now + ttl)
     if (earlierBy > Math.min(SAME_LIFETIME.ms, SAME_LIFETIME.share * ttl)) return false
-    this.eviction.use(slot)
-    this.prolong(slot, key, now + ttl)
+    if (role === 'replica') this.setFreshUntil(slot, now + ttl)
+    else {
+      this.eviction.use(slot)
+      this.prolong(slot, key, now + ttl)
+    }
     return true
   }
 

@@ -6,6 +6,7 @@ import { PeerUnreachableError } from '../base/errors.ts'
 import { defined } from '../base/validation.ts'
 import { memberAddresses } from '../transport/addresses.ts'
 import { Dialler } from '../rpc/connections/dialler.ts'
+import { TlsLines } from '../rpc/mail/line-transport.ts'
 import { TableExchange } from '../rpc/table-exchange.ts'
 import { PathProbe } from '../rpc/connections/path-probe.ts'
 import { VERSION, requestProtocols } from '../rpc/wire/versions.ts'
@@ -61,6 +62,7 @@ export class Cluster {
   readonly core: RingCore
   readonly #host: ClusterHost
   readonly #dialler: Dialler
+  readonly #lines: TlsLines
   readonly #exchange: TableExchange
   readonly #pathProbe: PathProbe
   readonly #membership: Gossip | ManualMembership
@@ -92,6 +94,7 @@ export class Cluster {
       awake,
       log
     })
+    this.#lines = new TlsLines(components, dialler)
     const core = this.core = this.#createCore({ ...host, awake }, dialler, prefix)
     const { self, roster, view, network, membership } = core.context
     const refusal: Refusal = record => refusalOf({ self, roster, view, network, dialler, displayName, warn }, record)
@@ -161,6 +164,7 @@ export class Cluster {
       timeout: rpc.timeout,
       probeTimeout: (membership === 'manual' ? TIMINGS.lan : membership).probeTimeout * PROBE_SHARE,
       dialler,
+      lines: this.#lines,
       registrar: host.components.registrar,
       observer: host.observer,
       onSilent: peer => { void this.#pathProbe.check(peer, false) },
@@ -171,6 +175,7 @@ export class Cluster {
   async start (): Promise<void> {
     const { events, registrar } = this.#host.components
     this.#isStarted = true
+    this.#lines.start()
     await Promise.all([this.core.network.start(), this.#exchange.start(), this.#pathProbe.start()])
     events.addEventListener('peer:disconnect', this.#onDisconnect)
     this.#guard.start()
@@ -200,6 +205,7 @@ export class Cluster {
 
   /** Announces this node's groups and their current settings, once for all changes of this tick. */
   readonly announceGroups = oncePerTick(() => {
+    this.core.mailbox.update()
     void this.core.lease.update()
     this.#announceNow()
   })
@@ -276,6 +282,7 @@ export class Cluster {
   async stop (): Promise<void> {
     const { events, registrar } = this.#host.components
     this.core.close()
+    this.#lines.stop()
     this.#localCaches?.stop()
     this.#isStarted = false
     this.#addresses.stop()

@@ -42,6 +42,7 @@ export class Gossip extends Membership {
         isReaching: id => dialler.isReaching(view.peerId(id)),
         unreached: (id, isRefused) => network.reach.unreached(id, isRefused),
         ping: (id, timeout) => network.ping(id, timeout),
+        isHarmlesslyBlocked: id => network.peer(id).mailbox.isHarmlesslyBlocked,
         pingBy: (via, id, timeout) => network.pingBy(via, id, timeout)
       },
       onDeclaredDead: () => { core.onDeclaredDead() },

@@ -10,6 +10,7 @@ import { waitUntil } from '../util/wait.ts'
 import { SETTLE_PATIENCE } from '../util/constants.ts'
 import { LEASE, LEFTOVERS_KEPT_FOR, TAKE_OVER_WINDOW } from '../util/time-windows.ts'
 import { hash32 } from '../ring/hash-ring.ts'
+import { placement } from '../ring/placement.ts'
 import { OFFER, PULL } from '../rpc/messages/transfer.ts'
 import { HandOver } from './hand-over.ts'
 import { PreviousSets } from './previous-sets.ts'
@@ -85,6 +86,10 @@ export class Transfers {
         return replacement === undefined ? backups : [...backups, replacement]
       },
       holderOf: key => this.#replication.holderOf(group, key),
+      holderOnRing: key => placement(group.history.current, hash32(key), group.settings.copies)[1],
+      ownerOnRing: (mark, key) => group.history.since(-Infinity).find(ring => ring.mark === mark)?.owner(hash32(key)),
+      keepForOwner: newValue => this.#receiver.keepForOwner(group, newValue),
+      extendReplica: (key, ttl) => this.#receiver.extendReplica(group, key, ttl),
       keep: (from, newValue) => this.#receiver.keep(group, from, newValue),
       replicated: (...args) => this.#replication.replicated(group, ...args),
       mayFill: (key, now) => this.handOver.replacement === undefined && group.fills.isOpen(key, now),

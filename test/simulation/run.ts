@@ -3,6 +3,7 @@
 // With --makers load, loadMany or callers, all groups get their values in that way. With --kind overlaps, fills,
 // faults, deploys, crashes, restarts, firewalls or islands, those faults occur. With --quorum, all clusters have a
 // quorum, and no read may be stale during their partitions either. With --clients, most members are client-only.
+// With --mailboxes, members have mailboxes, and their event loops block.
 
 import { parseArgs } from 'node:util'
 import { checkLossBudget } from '../support/sim/loss-budget.ts'
@@ -19,12 +20,14 @@ const { values } = parseArgs({
     makers: { type: 'string' },
     kind: { type: 'string' },
     quorum: { type: 'boolean' },
-    clients: { type: 'boolean' }
+    clients: { type: 'boolean' },
+    mailboxes: { type: 'boolean' }
   }
 })
 const options = {
   ...values.quorum === true && { quorum: true },
   ...values.clients === true && { clients: true },
+  ...values.mailboxes === true && { mailboxes: true },
   ...values.makers === undefined ? {} : { makers: values.makers as Makers },
   ...values.kind === undefined ? {} : { kind: values.kind as PlanKind }
 }

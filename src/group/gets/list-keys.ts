@@ -122,6 +122,7 @@ export class KeyListing<V> {
     if (!peers.members.has(id) && this.#hasEnded(id)) return undefined
     const peer = peers.network.peer(id)
     const displayName = peers.members.get(id)?.displayName
+    peer.mailbox.needEventLoop()
     try {
       return await peer.call(LIST, question)
     } catch (err) {

@@ -57,7 +57,10 @@ export class RemoteRead<V> implements GetReceiver {
     this.granted = purpose && this.onGrant.bind(this)
     this.isOnlyThere = !handler.group.hasLoader
     // a hedge may have stalled its member with the very load that has stalled the owner
-    this.waits = purpose === 'lock' ? undefined : attempt.number > 1 && attempt.route !== 'hedged' ? 'briefly' : 'long'
+    const hasWaited = attempt.number > 1 && attempt.route !== 'hedged'
+    // without a loader the get would end with a miss, which may be a logout
+    const long = this.isOnlyThere && purpose === undefined ? 'long, unless blocked' : 'long'
+    this.waits = purpose === 'lock' ? undefined : hasWaited ? 'briefly' : long
   }
 
   add (flight: GetFlight): void {
@@ -69,7 +72,9 @@ export class RemoteRead<V> implements GetReceiver {
     const { group } = this.handler
     const { member, route } = this.attempt
     group.counts.peerGets += this.open
-    this.sent = group.peers.network.peer(member).get(group.name, this.keys, askFor(route, this.purpose), this)
+    const peer = group.peers.network.peer(member)
+    if (this.purpose === 'lock') peer.mailbox.needEventLoop()
+    this.sent = peer.get(group.name, this.keys, askFor(route, this.purpose), this)
     for (const flight of this.flights) {
       if (flight?.reason !== undefined) this.cancel(flight, flight.reason)
       else if (flight !== undefined) flight.request = this

@@ -45,12 +45,17 @@ export class Purges {
   })
 
   readonly #watched = new Set<WatchedEntry>()
+  readonly #group: InternalGroup<unknown>
   #isDue = false
+
+  private constructor (group: InternalGroup<unknown>) {
+    this.#group = group
+  }
 
   static of (group: InternalGroup<unknown>): Purges {
     let purges = byGroup.get(group)
     if (purges === undefined) {
-      byGroup.set(group, purges = new Purges())
+      byGroup.set(group, purges = new Purges(group))
       group.steps?.onRemoval?.(purges.#note.bind(purges))
     }
     return purges
@@ -58,6 +63,8 @@ export class Purges {
 
   /** Whether a value with these tags was purged since {@link count} had this value. */
   concern (tags: readonly string[], since: number): boolean {
+    // the entry's function may have blocked the event loop
+    this.#group.steps?.hearRemovals?.()
     return this.#of(tags).some(({ count }) => count > since)
   }
 

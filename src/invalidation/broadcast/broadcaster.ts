@@ -11,6 +11,7 @@ import { RETRY, STALL_TIME } from '../../util/patience.ts'
 import { retry } from '../../util/retry.ts'
 import { LEASE } from '../../util/time-windows.ts'
 import { Timers } from '../../util/timers.ts'
+import { BarLetters } from './bar-letters.ts'
 import { Delivery, type Courier } from './delivery.ts'
 import { gathering, gatheringWhileOpen, type Submit } from './gatherer.ts'
 import { Leader, type Confirm } from './leader.ts'
@@ -58,6 +59,7 @@ export class Broadcaster {
   readonly #leader: Leader
   readonly #submitter: Submitter
   readonly #takeover: Takeover
+  readonly #letters: BarLetters
   readonly #timers: Timers
   readonly #openWrites = new Set<Promise<BroadcastEnd>>()
   readonly #submitWrite: Submit
@@ -78,8 +80,10 @@ export class Broadcaster {
       const others = network.holders(id => view.has(id) || !view.isPeer(id))
       return others.size === 0 ? view.notifiedPeers() : [...view.notifiedPeers(), ...others.keys()]
     }
+    const letters = this.#letters = new BarLetters(ports)
     const courier: Courier = {
       send: this.#sendBar,
+      mail: (id, request) => letters.mailBar(id, request),
       leaseEnd: this.#leaseEnd,
       onAnswer: (round, peer, answer) => { machine.onAnswer(round, peer, answer) }
     }
@@ -143,6 +147,9 @@ export class Broadcaster {
       .on(FIRST_BAR, (peer, request, stream) => onBar(request, { peer, stream }, true))
       .on(BAR, async (peer, request, stream) => { await onBar(request, { peer, stream }, false) })
       .on(LIFT, (_peer, request) => { this.#machine.onLift(request) })
+    this.#ports.mailbox
+      .on(FIRST_BAR, (sender, request) => { void onBar(request, sender, true) })
+      .on(LIFT, (_sender, request) => { this.#machine.onLift(request) })
   }
 
   /** @param lost - the member that left, if nothing else has changed */
@@ -282,7 +289,8 @@ export class Broadcaster {
     let chosen = (isAmongAll ? !isOutsider : this.#leader.outcomes.size > 0) ? view.self : undefined
     for (const id of candidates) {
       const peer = network.peer(id)
-      const mayLead = view.has(id) && !ownsNothing(id) && (isRecovery ? !peer.isGone : peer.isAsked)
+      const mayLead = view.has(id) && !ownsNothing(id) && !peer.mailbox.isBlocked &&
+        (isRecovery ? !peer.isGone : peer.isAsked)
       if (mayLead && (chosen === undefined || id < chosen)) chosen = id
     }
     return chosen ?? view.self
@@ -312,6 +320,7 @@ export class Broadcaster {
   /** LIFT is not acknowledged. A peer misses it only if its stream is lost, and then takes the broadcast over. */
   readonly #sendLift: Host['lift'] = (id, request) => {
     this.#ports.network.peer(id).post(LIFT, request)
+    this.#letters.mailLift(id, request)
   }
 
   /**

@@ -5,11 +5,14 @@
 // INVALIDATION_TIMEOUT at most. Then it cuts the peer off, and waits until the peer's lease ends or the peer
 // acknowledges after all. Leases end in real time, while the other waits count only the time in which this process
 // runs.
+//
+// Long before all that, a peer that is late gets the request in its mailbox too, and the receipt acknowledges it.
 
 import { ConnectionLostError } from '../../base/errors.ts'
-import { ANSWER_TIME, RETRY, STALL_TIME } from '../../util/patience.ts'
+import { ANSWER_TIME, RETRY, STALL_TIME, TICK } from '../../util/patience.ts'
 import { retry } from '../../util/retry.ts'
 import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../util/time-windows.ts'
+import { waitUntil } from '../../util/wait.ts'
 import type { BarRequest } from '../../rpc/messages/invalidation.ts'
 import type { Timer } from '../../util/clock.ts'
 import type { Ports } from '../ports.ts'
@@ -24,6 +27,8 @@ const PASS_ON_TIME = STALL_TIME + ANSWER_TIME
 export interface Courier {
   /** Resolves with the peer's acknowledgement. */
   readonly send: (peer: string, request: BarRequest, isFirst: boolean) => Promise<readonly number[]>
+  /** See {@link BarLetters.mailBar}. */
+  readonly mail: (peer: string, request: BarRequest) => Promise<() => readonly number[]>
   /** When the peer's copies expire by themselves. */
   readonly leaseEnd: (peer: string) => number
   readonly onAnswer: (round: BarRound, peer: string, answer: Answer) => void
@@ -37,6 +42,8 @@ export class Delivery {
    * The peers to which an attempt has failed. Contact with them does not extend the wait.
    */
   readonly #failed = new Set<string>()
+  /** The peers that have a mailbox, and have not been sent a letter. */
+  readonly #unmailed: string[] = []
   /** The peers that are cut off, with the end of their lease. */
   readonly #cutOff = new Map<string, number>()
   /**
@@ -65,7 +72,43 @@ export class Delivery {
     const patience = Math.max(broadcast.openedAt + MAX_STANDSTILL - clock.now(), least)
     this.#patientUntil = awake.now() + patience
     this.#deadline = awake.now() + INVALIDATION_TIMEOUT
-    this.#checkAfter(patience)
+    let delay = 0
+    for (const peer of awaited) {
+      const { mailbox } = network.peer(peer)
+      if (mailbox.isBlocked) void this.#mail(peer)
+      else if (mailbox.line !== undefined) {
+        this.#unmailed.push(peer)
+        delay = Math.max(delay, mailbox.delay)
+      }
+    }
+    if (delay > 0) this.#mailAfter(Math.min(delay, STALL_TIME))
+    else this.#checkAfter(patience)
+  }
+
+  /** If most peers are late, their machines are saturated. Letters would add to the load, so they wait for longer. */
+  #mailAfter (ms: number): void {
+    const { view, awake } = this.#ports
+    const { asked, awaited } = this.#round
+    this.#timer = awake.setTimeout(() => {
+      if (!view.isOpen) return
+      const late = this.#unmailed.filter(peer => awaited.has(peer))
+      if (2 * late.length > asked.length + 1 && ms < TICK) return this.#mailAfter(2 * ms)
+      for (const peer of late) void this.#mail(peer)
+      this.#check()
+    }, ms)
+  }
+
+  /**
+   * A thread passes no BAR on. So in a later round, its receipt counts only when there is nobody to pass it on to. That
+   * may be a moment later, if one of the member's peers is stopping.
+   */
+  async #mail (peer: string): Promise<void> {
+    const { view, awake } = this.#ports
+    const { request, isFirst, awaited } = this.#round
+    const uncovered = await this.#courier.mail(peer, request)
+    const counts = (): boolean => isFirst || uncovered().length === 0
+    if (!counts()) await waitUntil(awake, MAX_STANDSTILL, () => !awaited.has(peer) || !view.isOpen || counts())
+    if (awaited.has(peer) && counts()) this.#answer(peer, uncovered())
   }
 
   /** A dead peer is tried like any other: it may have restarted since it was found dead. */

@@ -14,6 +14,7 @@ import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../util/time-windows.ts
 import { repetitionOf, type RequestOrigin } from '../broadcast/machine.ts'
 import { mayCallerLeave } from './set-ticket.ts'
 import { SubjectIndex, type Subject } from './subjects.ts'
+import type { Applier } from '../applier.ts'
 import type { CatchUp } from '../catch-up/catch-up.ts'
 import type { ReadFence } from '../catch-up/read-fence.ts'
 import type { Ports } from '../ports.ts'
@@ -24,6 +25,7 @@ import type { SetOwner } from './set-owner.ts'
 /** The parts of the removal protocol that a set passes through. */
 interface SetParts {
   readonly removalLog: RemovalLog
+  readonly applier: Applier
   readonly own: OwnRemovals
   readonly owner: SetOwner
   readonly catchUp: CatchUp
@@ -57,6 +59,8 @@ export class SetGate {
   readonly #open = new Map<Ticket, SentSet>()
   /** The sets of each key that wait here, in the order of their arrival. */
   readonly #waiting = new SubjectIndex<ArrivedSet>()
+  /** For each set whose first letter has come, what its second letter does. */
+  readonly #mailed = new Map<Ticket, (age: number) => void>()
 
   constructor (ports: Ports, parts: SetParts) {
     this.#ports = ports
@@ -99,6 +103,64 @@ export class SetGate {
     })
   }
 
+  /**
+   * Takes a set's first letter from the mailbox, which only marks a position in the log. Otherwise a read is outdated:
+   * 1. The letter is held up, and the set completes in another way.
+   * 2. The key is removed.
+   * 3. The letter arrives, and brings the value back.
+   * The sender gets the receipt, and says in a second letter that the caller still waits. So the removals up to that
+   * position are not later than the set.
+   */
+  onLetter (sender: RequestOrigin, setting: Setting): void {
+    const { clock, log } = this.#ports
+    const { applier, catchUp } = this.#parts
+    const { ticket, newValue } = setting
+    const onStored = (stored: Promise<boolean>): void => {
+      stored.catch((err: unknown) => { log('a set from the mailbox was not stored - %e', err) })
+    }
+    const arrival: ArrivedSet = { sender, setting, at: clock.now(), hasWaited: true, stored: undefined, onStored }
+    const isOvertaken = this.#watchRemovals(newValue)
+    const end = (): void => {
+      clock.clearTimeout(timer)
+      if (this.#mailed.get(ticket) === confirm) this.#mailed.delete(ticket)
+      this.#waiting.delete(subjectOf(newValue), arrival)
+    }
+    const confirm = (age: number): void => {
+      const isCurrent = !isOvertaken() && !this.#isDiscarded(arrival) && catchUp.emptiedAt < arrival.at
+      if (arrival.stored === undefined && isCurrent && this.#owns(newValue)) {
+        // the lifetime has begun with the receipt
+        const aged = { ...newValue, ttl: Math.max(0, newValue.ttl - age) }
+        this.#storeEarlier(arrival, aged)
+        this.#store(arrival, aged, true)
+      }
+      // the same set is on the stream too, and must not count as prompt there
+      applier.hear([{ ticket, removal: removalOf(newValue) }])
+      end()
+    }
+    const timer = clock.setTimeout(end, INVALIDATION_TIMEOUT)
+    this.#waiting.add(subjectOf(newValue), arrival)
+    this.#mailed.set(ticket, confirm)
+  }
+
+  /** Takes a set's second letter, which has waited for `age` milliseconds; see {@link onLetter}. */
+  onConfirmation (ticket: Ticket, age: number): void {
+    this.#mailed.get(ticket)?.(age)
+  }
+
+  /**
+   * Returns a function that says whether a removal of a value has arrived since this call. A set that was stored here
+   * meanwhile does not count: it had arrived before this one, or has taken it along.
+   */
+  #watchRemovals (newValue: NewValue): () => boolean {
+    const { removalLog, own } = this.#parts
+    const { group, key, tags } = newValue
+    const [since, position, ownPosition] = [this.#ports.clock.now(), removalLog.position, own.position]
+    const isOlder = (other: Ticket, at: number): boolean => at <= position ||
+      (removalLog.partOf(other) === 'stored' && this.#owns(newValue))
+    return () =>
+      own.isUnlogged(newValue, removalLog, ownPosition) || !removalLog.isCurrent(group, key, tags, since, isOlder)
+  }
+
   async #admit (arrival: ArrivedSet): Promise<void> {
     const { view, network, clock, groups } = this.#ports
     const { removalLog, own, catchUp, fence } = this.#parts
@@ -118,15 +180,10 @@ export class SetGate {
     const mayBeOld = !isPrompt && (catchUp.emptiedAt >= since ||
       !removalLog.isCurrent(group, key, tags, since, () => false) || own.isUnlogged(newValue, removalLog))
     if (mayBeOld && from !== view.self && arrival.stored === undefined) {
-      const [askedAt, position, ownPosition] = [clock.now(), removalLog.position, own.position]
+      const isOvertaken = this.#watchRemovals(newValue)
       if (!await this.#ask(from, ticket)) throw notAwaited()
-      // The caller may have left since it answered, so a removal that has arrived meanwhile may be later than the set.
-      // A set that was stored here meanwhile had arrived before this one, or has taken it along
-      const isOlder = (other: Ticket, at: number): boolean => at <= position ||
-        (removalLog.partOf(other) === 'stored' && this.#owns(newValue))
-      const isOvertaken = mayLeave &&
-        (own.isUnlogged(newValue, removalLog, ownPosition) || !removalLog.isCurrent(group, key, tags, askedAt, isOlder))
-      if (isOvertaken) return this.#admit(arrival)
+      // The caller may have left since it answered, so a removal that has arrived meanwhile may be later than the set
+      if (mayLeave && isOvertaken()) return this.#admit(arrival)
     }
     if (arrival.stored !== undefined) return
     if (this.#isDiscarded(arrival)) throw notAwaited()
@@ -134,7 +191,7 @@ export class SetGate {
     // this comes last, because the key may have moved here during any of the waits above
     const takingOver = isOwner || hop === 'forwarded' ? groups.get(group)?.transfer.beforeSetOf(key) : undefined
     if (takingOver !== undefined) return takingOver.then(() => this.#admit(arrival))
-    if (isOwner) this.#storeEarlier(arrival)
+    if (isOwner) this.#storeEarlier(arrival, newValue)
     this.#store(arrival, newValue, isOwner)
   }
 
@@ -143,8 +200,8 @@ export class SetGate {
    * their values at once. They must not be stored after it, because their callers may have left before it was called.
    * Nor can it wait for them, because their senders may be frozen.
    */
-  #storeEarlier (later: ArrivedSet): void {
-    const { ticket, newValue } = later.setting
+  #storeEarlier (later: ArrivedSet, newValue: NewValue): void {
+    const { ticket } = later.setting
     const { removalLog } = this.#parts
     const waiting = this.#waiting.ofKey(newValue.group, newValue.key)
     if (waiting === undefined) return

@@ -78,7 +78,8 @@ export class SetHolder {
     // 4. The value arrives, and is back.
     if (isContested || isUnbarred || isDiscarded || !removalLog.isLatest(ticket, newValue)) return 'refused'
     if (!this.#followsAllRemovals(replica)) return 'unordered'
-    return transfer?.keep(from, newValue) === true ? 'kept' : 'refused'
+    const isKept = replica.setting.hop === 'owner' ? transfer?.keepForOwner(newValue) : transfer?.keep(from, newValue)
+    return isKept === true ? 'kept' : 'refused'
   }
 
   /** Whether each removal of a value that this member has heard of is known to be older than it. */

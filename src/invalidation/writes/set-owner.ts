@@ -2,12 +2,12 @@
 // not. set-holder.ts is the other end.
 
 import { GroupNotFoundError } from '../../base/errors.ts'
-import { HEARD, REPLICATE, STORE, type Replica, type Setting } from '../../rpc/messages/invalidation.ts'
+import { HEARD, REPLICATE, type Replica, type Setting } from '../../rpc/messages/invalidation.ts'
 import { removalOf, type Announced, type NewValue, type Ticket } from '../../base/removal.ts'
 import { MAX_MEMBERS } from '../../util/constants.ts'
 import { dropOldest } from '../../util/limits.ts'
 import { ANSWER_TIME, TICK } from '../../util/patience.ts'
-import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../util/time-windows.ts'
+import { MAX_STANDSTILL } from '../../util/time-windows.ts'
 import { mayCallerLeave } from './set-ticket.ts'
 import type { Applier } from '../applier.ts'
 import type { Broadcaster } from '../broadcast/broadcaster.ts'
@@ -16,9 +16,7 @@ import type { FillCheck } from '../fills/fill-check.ts'
 import type { FillNotices } from '../fills/fill-notices.ts'
 import type { InvalidatedGroup, Ports } from '../ports.ts'
 import type { RemovalLog } from '../removal-log.ts'
-
-/** The options of a request that asks a member to store a value. */
-export const PATIENTLY = { timeout: INVALIDATION_TIMEOUT }
+import type { OwnerRequests } from './owner-requests.ts'
 
 /**
  * A larger value would be sent in parts, which later requests overtake. So it reaches its holder later, like any other
@@ -34,6 +32,7 @@ interface SetOwnerParts {
   readonly broadcaster: Broadcaster
   readonly fills: FillCheck
   readonly notices: FillNotices
+  readonly requests: OwnerRequests
 }
 
 export class SetOwner {
@@ -63,7 +62,7 @@ export class SetOwner {
     if (removalLog.partOf(ticket) === 'stored' || removalLog.isSuperseded(ticket, newValue)) return false
     const owner = view.ringOf(name).owner(key) ?? view.self
     if (hop === 'owner' && owner !== view.self) {
-      return network.peer(owner).call(STORE, { ticket, newValue, hop: 'forwarded' }, PATIENTLY)
+      return this.#parts.requests.sendSet(owner, { ticket, newValue, hop: 'forwarded' })
     }
     const group = groups.get(name)
     if (group === undefined) throw new GroupNotFoundError(name)
@@ -164,7 +163,8 @@ export class SetOwner {
   }
 
   async #hasHeard (id: string, { ticket }: Announced): Promise<boolean> {
-    const heard = await this.#ports.network.peer(id).tryCall(HEARD, { tickets: [ticket], ago: 0 }, ANSWER_TIME, [])
-    return heard.length > 0
+    const peer = this.#ports.network.peer(id)
+    if (peer.mailbox.isBlocked) return false
+    return (await peer.tryCall(HEARD, { tickets: [ticket], ago: 0 }, ANSWER_TIME, [])).length > 0
   }
 }

@@ -1,17 +1,17 @@
 // Gets the value of a set to the key's owner, which stores it in set-owner.ts.
 
 import { GroupNotFoundError, OwnerUnreachableError } from '../../base/errors.ts'
-import { STORE, type Setting } from '../../rpc/messages/invalidation.ts'
 import { LargePacketsLostError } from '../../rpc/peer.ts'
 import { RETRY } from '../../util/patience.ts'
 import { retry } from '../../util/retry.ts'
-import { PATIENTLY } from './set-owner.ts'
 import { newSetTicket } from './set-ticket.ts'
 import { isAwaited, type Caller } from './write-calls.ts'
 import type { Announced, NewValue, Ticket } from '../../base/removal.ts'
+import type { Setting } from '../../rpc/messages/invalidation.ts'
 import type { Broadcaster } from '../broadcast/broadcaster.ts'
 import type { Ports } from '../ports.ts'
 import type { Completer } from './completer.ts'
+import type { OwnerRequests } from './owner-requests.ts'
 import type { SetGate } from './set-gate.ts'
 
 /**
@@ -31,6 +31,7 @@ interface SetterParts {
   readonly broadcaster: Broadcaster
   readonly completer: Completer
   readonly gate: SetGate
+  readonly requests: OwnerRequests
 }
 
 export class Setter {
@@ -135,10 +136,9 @@ export class Setter {
   }
 
   #storeAt (id: string, setting: Setting): Promise<boolean> {
-    const { view, network } = this.#ports
-    return id === view.self
+    return id === this.#ports.view.self
       ? this.#parts.gate.store({ peer: id, stream: { isClosed: false } }, setting)
-      : network.peer(id).call(STORE, setting, PATIENTLY)
+      : this.#parts.requests.sendSet(id, setting)
   }
 
   unreachable (group: string, key: string, id: string, cause: unknown): Error {

@@ -4,22 +4,28 @@
 // - A shorter one must end the copies. So the owner stores the same value again as a set, which its caller broadcasts.
 
 import { GroupNotFoundError } from '../../base/errors.ts'
-import { TOUCH, type Touch, type Touched } from '../../rpc/messages/touch.ts'
 import { whenSettled, within } from '../../util/clock.ts'
+import { dropOldest } from '../../util/limits.ts'
 import { RETRY } from '../../util/patience.ts'
 import { retry } from '../../util/retry.ts'
 import { INVALIDATION_TIMEOUT } from '../../util/time-windows.ts'
-import { PATIENTLY, type SetOwner } from './set-owner.ts'
 import { SubjectIndex, type Subject } from './subjects.ts'
 import type { Backlog } from '../../base/backlog.ts'
+import type { Ticket } from '../../base/removal.ts'
+import type { Touch, Touched } from '../../rpc/messages/touch.ts'
 import type { RequestOrigin } from '../broadcast/machine.ts'
 import type { CatchUp } from '../catch-up/catch-up.ts'
 import type { ReadFence } from '../catch-up/read-fence.ts'
 import type { Ports } from '../ports.ts'
 import type { RemovalLog } from '../removal-log.ts'
 import type { OpenWrites } from './open-writes.ts'
+import type { OwnerRequests } from './owner-requests.ts'
 import type { WriteParts } from './pending-set.ts'
+import type { SetOwner } from './set-owner.ts'
 import type { Caller } from './write-calls.ts'
+
+/** The most touches that an owner remembers, so that it does not apply one from both the stream and the mailbox. */
+const MAX_APPLIED = 4_096
 
 type Wanted = Pick<Touch, 'group' | 'key' | 'ttl'>
 
@@ -28,6 +34,7 @@ interface ToucherParts extends Pick<WriteParts, 'applier' | 'calls' | 'completer
   readonly fence: ReadFence
   readonly open: OpenWrites
   readonly owner: SetOwner
+  readonly requests: OwnerRequests
   readonly removalLog: RemovalLog
 }
 
@@ -36,6 +43,8 @@ export class Toucher {
   readonly #parts: ToucherParts
   /** The touches in progress that no set of this process has followed. */
   readonly #open = new SubjectIndex<Wanted>()
+  /** The latest touches that have extended a value here. */
+  readonly #applied = new Set<Ticket>()
 
   constructor (ports: Ports, parts: ToucherParts) {
     this.#ports = ports
@@ -95,7 +104,7 @@ export class Toucher {
     const attempt = async (): Promise<Touched> => {
       if (this.#open.ofKey(touch.group, touch.key)?.has(wanted) !== true) return 'skipped'
       asked = this.#ownerOf(touch)
-      if (asked !== view.self) return this.#ask(asked, touch)
+      if (asked !== view.self) return this.#parts.requests.sendTouch(asked, touch)
       return this.serve({ peer: asked, stream: { isClosed: false } }, touch)
     }
     try {
@@ -108,8 +117,17 @@ export class Toucher {
     }
   }
 
-  async #ask (id: string, touch: Touch): Promise<Touched> {
-    return this.#ports.network.peer(id).call(TOUCH, touch, PATIENTLY)
+  /**
+   * Applies a touch from the mailbox, which has extended the replica already. The same touch is on the stream too, and
+   * must not change the lifetime of a later value.
+   *
+   * @param age - milliseconds since the touch has arrived
+   */
+  onLetter ({ ticket, group, key, ttl }: Touch, age: number): void {
+    if (this.#applied.has(ticket)) return
+    const outcome = this.#ports.groups.get(group)?.extend(key, Math.max(0, ttl - age))
+    // only the request on the stream can shorten a lifetime
+    if (typeof outcome !== 'object') dropOldest(this.#applied.add(ticket), MAX_APPLIED)
   }
 
   /** Answers a TOUCH. @throws GroupNotFoundError; Error if its sender should try again */
@@ -126,19 +144,24 @@ export class Toucher {
     if (preparing !== undefined) await preparing
     // an earlier attempt has shortened the lifetime, and its answer was lost
     if (removalLog.has(ticket)) return 'shortened'
+    if (this.#applied.has(ticket)) return 'extended'
     const ownerId = this.#ownerOf(touch)
     if (ownerId !== view.self) {
       if (touch.isForwarded) throw new Error('the key has just got another owner')
-      return this.#ask(ownerId, { ...touch, isForwarded: true })
+      return this.#parts.requests.sendTouch(ownerId, { ...touch, isForwarded: true })
     }
     const takingOver = group.transfer.beforeSetOf(key)
     if (takingOver !== undefined) return takingOver.then(() => this.serve(from, touch))
     const outcome = group.extend(key, touch.ttl)
     if (outcome === undefined) {
+      const lastWrite = removalLog.lastOf(touch.group, key)
       const found = await group.takeOver(key)
+      // a set that has followed on the stream keeps its own lifetime
+      if (found === 'owned' && removalLog.lastOf(touch.group, key) !== lastWrite) return 'skipped'
       if (found === 'moving' || this.#ownerOf(touch) !== view.self) throw new Error('the value is moving')
       return found === 'owned' ? this.serve(from, touch) : 'absent'
     }
+    if (outcome === 'extended') dropOldest(this.#applied.add(ticket), MAX_APPLIED)
     const replicating: Promise<unknown> = outcome === 'extended'
       ? group.transfer.replicated(key, new Map(), () => {})
       : owner.store(from, { ticket, hop: 'forwarded', newValue: outcome }, () => {})

@@ -27,6 +27,8 @@ export interface ResponderSettings {
   answers: Answerers
   clock: Clock
   turns: FairTurns
+  /** See {@link Mailbox.beforeMessage}. */
+  beforeMessage?: (asker?: string) => void
   /** For large values that wait to be sent, and that are being received. @default one for each stream */
   outgoing?: ByteBudget
   incoming?: ByteBudget
@@ -181,6 +183,7 @@ export class Responder implements ReplyStream, OutboxOwner {
 
   /** @returns whether something is left for another turn */
   private takeTurn (): boolean {
+    this.settings.beforeMessage?.(this.peer)
     try {
       for (let spent = 0; spent < FRAMES_PER_TURN;) {
         const get = this.queue.shift()

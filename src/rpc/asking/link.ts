@@ -23,6 +23,8 @@ export interface LinkSettings extends RequesterSettings {
 /** What a link reports to its Peer object. */
 interface LinkEvents {
   readonly silence: Silence
+  /** See {@link PeerMailbox.isBlocked}. */
+  readonly isBlocked?: () => boolean
   /** The peer's host has refused a dial. The attempt to open a stream goes on until the others have been asked. */
   onRefused: () => void
   /** There is a new stream. */
@@ -291,6 +293,7 @@ export class Link {
       stream,
       peer: this.peer,
       silence: this.events.silence,
+      isBlocked: this.events.isBlocked,
       onSilence: () => { if (via === undefined) this.events.onSilent() },
       onClose: err => {
         this.settings.log('stream to %p closed - %e', this.peer, err)

@@ -12,9 +12,10 @@ export const INDEX_BITS = 14
 
 /**
  * How long a peer may be silent before a get goes elsewhere; see watchdog.ts. 'briefly' if the get has already waited
- * for another member in vain; undefined = until the peer is marked unreachable.
+ * for another member in vain; 'long, unless blocked' if only the peer has the value; undefined = until the peer is
+ * marked unreachable.
  */
-export type SilenceLimit = 'briefly' | 'long' | undefined
+export type SilenceLimit = 'briefly' | 'long' | 'long, unless blocked' | undefined
 
 export abstract class PendingRequest {
   /** The id of its first answer. Assigned when it is sent. */

@@ -26,6 +26,8 @@ import type { BytesOrList } from '../../transport/patches/index.ts'
 export interface RequesterSettings extends WatchdogSettings {
   awake: AwakeClock
   observer?: Observer | undefined
+  /** See {@link Mailbox.beforeMessage}. */
+  beforeMessage?: () => void
   /** How error messages name a peer. @default by its id */
   nameOf?: (id: string) => string
   /** For large values that wait to be sent, and that are being received. @default one for each stream */
@@ -37,6 +39,8 @@ interface RequesterInit {
   stream: Stream
   peer: PeerId
   silence: Silence
+  /** See {@link PeerMailbox.isBlocked}. @default never */
+  isBlocked?: (() => boolean) | undefined
   /** The stream is of no use any more; everything pending is rejected right after this. */
   onClose: (err: Error) => void
   /** Called when the peer has been silent for a second, and again after four. */
@@ -92,6 +96,10 @@ export class Requester implements Watched {
   /** The peer has not answered for a second or more. */
   get isSilent (): boolean {
     return this.watchdog.isOverdue('briefly')
+  }
+
+  get isBlocked (): boolean {
+    return this.init.isBlocked?.() === true
   }
 
   /** Sends a request, now or when its keys fit, or rejects it. */
@@ -233,6 +241,7 @@ export class Requester implements Watched {
   }
 
   readonly onData = (data: BytesOrList): void => {
+    this.settings.beforeMessage?.()
     const now = this.settings.clock.now()
     const reader = this.reader
     this.silence.end(this.settings.awake.now(now))
@@ -272,6 +281,8 @@ export class Requester implements Watched {
     this.freeSlots.push(slot)
     const now = this.chunkAt as number
     this.settings.observer?.answered(request.kind.name, request.hasFailed, now - request.sentAt)
+    // the other requests may wait for a load or for a replica
+    if (request.kind.quota !== 'requests') this.silence.noteRoundTrip(now - request.sentAt)
     // a lease counts from when the ping was sent, so after a slow answer the next ping may be due already
     if (request === this.lastPing) this.watchdog.renewLease(now)
     // an idle process should not wake for nothing. On a stream in use the timer stays, for the next request

@@ -5,15 +5,23 @@
 
 import type { Clock } from '../../util/clock.ts'
 
+/** The most milliseconds by which one answer raises {@link Silence.roundTrip}. */
+const MAX_ROUND_TRIP_STEP = 1
+
 export class Silence {
   /** When the peer last sent any part of an answer. */
   answeredAt = -Infinity
   /** When the present silence began; Infinity = no ping waits for an answer. */
   since = Infinity
+  /** Milliseconds that the peer usually takes to answer; 0 = unknown. */
+  roundTrip = 0
   private readonly awake: Clock
+  private readonly onChange: (() => void) | undefined
 
-  constructor (awake: Clock) {
+  /** @param onChange - called when a silence has begun or ended */
+  constructor (awake: Clock, onChange?: () => void) {
     this.awake = awake
+    this.onChange = onChange
   }
 
   /** Milliseconds for which the peer has left a ping unanswered, and has answered nothing else. */
@@ -23,12 +31,21 @@ export class Silence {
 
   /** The peer is being pinged. */
   pinged (): void {
-    this.since = Math.min(this.since, this.awake.now())
+    if (this.since < Infinity) return
+    this.since = this.awake.now()
+    this.onChange?.()
   }
 
   /** The peer has answered, or has shown in another way that it runs. */
   end (now = this.awake.now()): void {
     this.answeredAt = now
+    if (this.since === Infinity) return
     this.since = Infinity
+    this.onChange?.()
+  }
+
+  /** The estimate falls at once, and rises slowly, so that the late answers after a pause hardly count. */
+  noteRoundTrip (ms: number): void {
+    this.roundTrip = this.roundTrip === 0 ? ms : Math.min(ms, this.roundTrip + MAX_ROUND_TRIP_STEP)
   }
 }

@@ -14,12 +14,14 @@ import type { Silence } from './silence.ts'
 export interface Watched {
   readonly contact: Contact
   readonly silence: Silence
+  /** See {@link PeerMailbox.isBlocked}. */
+  readonly isBlocked: boolean
   /** How many answers are outstanding. */
   readonly pending: number
   /** Sends a ping, unless one is open. */
   ping (): void
   close (err: Error): void
-  /** Called when the silence has passed one of the LIMITS. */
+  /** Called when the silence has passed one of the LIMITS, or the peer's thread has fallen silent too. */
   onSilence (): void
 }
 
@@ -47,6 +49,7 @@ export class Watchdog {
   private silenceTimer: Timer | undefined = undefined
   /** The duration of the silence at the last check. */
   private lastSilentFor = 0
+  private wasBlocked = false
 
   constructor (watched: Watched, settings: WatchdogSettings) {
     this.watched = watched
@@ -56,6 +59,7 @@ export class Watchdog {
 
   /** Whether the peer has been silent for longer than a request waits, so that its caller should go elsewhere. */
   isOverdue (waits: SilenceLimit): boolean {
+    if (waits === 'long, unless blocked') return this.isOverdue('long') && !this.watched.isBlocked
     return waits !== undefined && this.silentFor >= LIMITS[waits]
   }
 
@@ -112,7 +116,10 @@ export class Watchdog {
     if (this.quietFor >= interval) watched.ping()
     const before = this.lastSilentFor
     const silentFor = this.lastSilentFor = this.silentFor
-    if (Object.values(LIMITS).some(limit => before < limit && limit <= silentFor)) watched.onSilence()
+    const hasLostThread = this.wasBlocked && !watched.isBlocked
+    this.wasBlocked = watched.isBlocked
+    const isPassed = (limit: number): boolean => limit <= silentFor && (before < limit || hasLostThread)
+    if (Object.values(LIMITS).some(isPassed)) watched.onSilence()
     if (silentFor < timeout) return
     watched.close(new TimeoutError(`the peer was silent for ${Math.round(silentFor)} ms with ${pending} requests open`))
   }

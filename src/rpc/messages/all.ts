@@ -2,6 +2,7 @@
 
 export * from './cluster.ts'
 export * from './invalidation.ts'
+export * from './mail.ts'
 export * from './read.ts'
 export * from './touch.ts'
 export * from './transfer.ts'

@@ -1,7 +1,7 @@
-// The request that gives a value a new lifetime; see invalidation/writes/toucher.ts.
+// The requests that give a value a new lifetime; see invalidation/writes/toucher.ts.
 
 import { flag, lifetime, oneOf, shortText, struct, text, u32, whole } from './layout.ts'
-import { answer, type Message } from './message.ts'
+import { WHETHER, answer, type Message } from './message.ts'
 import type { Ticket } from '../../base/removal.ts'
 
 export interface Touch {
@@ -27,4 +27,13 @@ export const TOUCH: Message<Touch, Touched> = {
   ...struct<Touch>({ ticket: whole, ttl: lifetime, patience: u32, isForwarded: flag, group: shortText, key: text }),
   answer: answer(oneOf(OUTCOMES)),
   quota: 'requests'
+}
+
+/** Asks the holder of a replica to extend it, because the owner is blocked. The answer says whether it has. */
+export const TOUCH_REPLICA: Message<Pick<Touch, 'ttl' | 'group' | 'key'>, boolean> = {
+  name: 'touch',
+  type: 100,
+  since: '1.9.0',
+  ...struct({ ttl: lifetime, group: shortText, key: text }),
+  answer: WHETHER
 }

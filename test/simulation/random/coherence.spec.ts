@@ -42,6 +42,12 @@ describe('simulated clusters under random faults', () => {
     else for (let seed = 0; seed < COUNT / 5; seed++) await expectPass(seed, { makers: 'others' })
   })
 
+  it('stay coherent if event loops block, and mailboxes acknowledge the writes', async function () {
+    this.timeout(0)
+    if (ONE !== undefined) await expectPass(ONE, { mailboxes: true })
+    else for (let seed = 0; seed < COUNT / 10; seed++) await expectPass(seed, { mailboxes: true })
+  })
+
   it('stay coherent with replicas, and lose no value when one member dies', async function () {
     this.timeout(0)
     if (ONE !== undefined) await expectPass(ONE, { kind: 'crashes' })

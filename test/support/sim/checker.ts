@@ -387,6 +387,7 @@ export class Checker {
         const bar = this.#gone.inMemory(process, key)
         const freshBar = this.#old.inMemory(process, key)
         if (Math.max(bar, freshBar) === 0 || process.isFrozen || !process.core.view.isOpen) continue
+        if (process.lines?.hasLetters === true) continue
         const value = process.group.peek(key)
         if (value === undefined) continue
         // a copy of another member's is never old

@@ -111,8 +111,10 @@ export class Faults {
     const node = this.#pick(nodes)
     if (node === undefined || nodes.length < 2) return
     const ms = random() < 0.25 ? 100 + random() * 1_900 : 2_100 + random() ** 2 * 14_000
-    trace.add(node.name, `freezes for ${ms.toFixed(0)} ms`)
-    node.freeze()
+    const isBlock = node.lines !== undefined && random() < 0.8
+    trace.add(node.name, `${isBlock ? 'blocks' : 'freezes'} for ${ms.toFixed(0)} ms`)
+    if (isBlock) node.block()
+    else node.freeze()
     this.#lasts(ms, () => {
       trace.add(node.name, 'wakes')
       node.thaw(this.#pick(ORDERS) as WakeOrder)

@@ -62,7 +62,7 @@ function breachAt (
   // such a client keeps no values until the owners have confirmed its lease
   const isTakingLease = process.isClient && fence.leasedFrom === Infinity
   const mayServe = process.isUp && fence.mayServe(process.clock.now()) && own.joining === undefined &&
-    process.membership.self.lease !== 'none' && !isTakingLease
+    process.membership.self.lease !== 'none' && !isTakingLease && process.lines?.hasLetters !== true
   if (hadNoLease || !mayServe || removals.every(({ ticket }) => removalLog.has(ticket))) return undefined
   // in a partition, the leader may take a process for dead, or for a newcomer. That is an exception to the guarantee
   const isMistaken = leader.core.network.peer(process.id).isGone || leader.membership.get(process.id)?.lease === 'none'

@@ -72,7 +72,8 @@ export function createMember (process: SimNode, init: MemberInit): Member {
     timeout: init.rpcTimeout,
     probeTimeout: timing.probeTimeout / 2,
     dialler: transport,
-    registrar: transport
+    registrar: transport,
+    lines: process.lines
   })
   const membership: Membership = new Membership({
     self,

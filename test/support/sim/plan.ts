@@ -19,6 +19,8 @@ export interface Plan {
   quorum?: number
   /** The option of every other process. The writes of the rest show whether an overdue set comes back. */
   maxWriteWait?: number
+  /** The members have mailboxes, and most freezes are blocks of the event loop. */
+  hasMailboxes?: boolean
   keys: string[]
   weather: Weather
   options: GroupOptions<Versioned> & { ttl?: number | undefined, maxBytes?: number | undefined }
@@ -144,6 +146,11 @@ export function withFirewalls (plan: Plan, kind: PlanKind, random: () => number)
 export function withQuorum (plan: Plan, random: () => number): Plan {
   const partitions = Array.from({ length: 1 + Math.floor(random() * 2) }, () => random() < 0.6 ? 'split' : 'partition')
   return { ...plan, quorum: Math.floor(plan.nodes / 2) + 1, faults: [...plan.faults, ...partitions] }
+}
+
+/** Adds mailboxes, and blocks that put them to use. */
+export function withMailboxes (plan: Plan): Plan {
+  return { ...plan, hasMailboxes: true, faults: [...plan.faults, 'freeze', 'freeze', 'freeze'] }
 }
 
 /** Adds clients. Without a quorum, two owners are left, or sometimes one. */

@@ -59,6 +59,8 @@ export interface Scenario {
   /** Callers read through so many further groups, each of which loads from the one before. @default 0 */
   derivedGroups?: number
   quorum?: number
+  /** @default false */
+  hasMailboxes?: boolean
   /** Whether {@link World.newcomer} skips the join. Such a scenario also runs with the default join. @default false */
   skipsJoin?: boolean
   script: (world: World) => Promise<void>
@@ -246,6 +248,23 @@ export class Process {
   freeze (): () => void {
     this.#node.freeze()
     return () => { this.#node.thaw('as it came') }
+  }
+
+  /** Blocks its event loop, while the thread of its mailbox goes on. @returns a function that ends the block */
+  block (): () => void {
+    this.#note('blocks')
+    this.#node.block()
+    return () => { this.#node.thaw('as it came') }
+  }
+
+  /** Holds up its letters of a kind, and those behind them. @returns a function that lets them arrive */
+  holdLetters ({ type }: { readonly type: number }): () => void {
+    this.#node.lines?.heldTypes.add(type)
+    return () => { this.#node.lines?.heldTypes.delete(type) }
+  }
+
+  get lettersReceived (): number {
+    return this.#node.lines?.received ?? 0
   }
 
   /** Its next request of a kind to another process gets lost, and is never answered. */
@@ -478,6 +497,7 @@ export class Process {
       options: isClient ? { ...options, hot: false } : options,
       isClient,
       isUnnamed,
+      hasMailbox: this.#world.scenario.hasMailboxes,
       quorum: this.#world.scenario.quorum,
       makers,
       rpcTimeout: 10_000,

@@ -8,6 +8,7 @@ import { announceGroups, createMember } from './member.ts'
 import { AwakeClock } from '../../../src/util/awake-clock.ts'
 import { SimClock } from './sim-clock.ts'
 import { ProcessCpu, type Cores } from './sim-cpu.ts'
+import { SimLines } from './sim-lines.ts'
 import { SimTransport } from './sim-transport.ts'
 import type { Group, GroupOptions } from '../../../src/base/types/group.ts'
 import type { MemoizeOptions } from '../../../src/base/types/memoize.ts'
@@ -53,6 +54,8 @@ export interface SimNodeInit {
   hasPort?: boolean
   /** It may take the place of one that stops. @default false */
   isUnnamed?: boolean
+  /** @default false */
+  hasMailbox?: boolean | undefined
   quorum?: number | undefined
   maxWriteWait?: number | undefined
   rpcTimeout: number
@@ -81,12 +84,15 @@ export class SimNode implements Host {
   readonly cpu: ProcessCpu | undefined
   readonly network: SimNetwork
   readonly transport: SimTransport
+  readonly lines: SimLines | undefined
   readonly membership: Membership
   readonly core: RingCore
   readonly cacheGroup: CacheGroup<Versioned>
   readonly group: GroupHandle<Versioned>
   readonly random: () => number
   isFrozen = false
+  /** It is frozen, but only its event loop stands still. */
+  isBlocked = false
   /** Its process does not exist any more. */
   isGone = false
   /** When it last took a member off its ring, by id. */
@@ -132,6 +138,7 @@ export class SimNode implements Host {
     isClient = false,
     hasPort = true,
     isUnnamed = false,
+    hasMailbox = false,
     quorum,
     maxWriteWait,
     rpcTimeout,
@@ -152,6 +159,7 @@ export class SimNode implements Host {
     this.awake = new AwakeClock(this.clock)
     this.cpu = cores && new ProcessCpu(cores, network.scheduler)
     this.transport = new SimTransport(this)
+    this.lines = hasMailbox ? new SimLines(this) : undefined
     this.hasPort = hasPort
     if (!hasPort) network.withoutPort.add(id)
     const onlyAsks = this.isClient = isClient || (makers === 'others' && Number(name.slice(1)) % 2 === 1)
@@ -321,6 +329,7 @@ export class SimNode implements Host {
     void this.core.network.stop()
     this.core.roster.clear()
     this.transport.close()
+    this.lines?.closeAll()
     this.network.vanish(this)
   }
 
@@ -330,6 +339,7 @@ export class SimNode implements Host {
     this.endedAt = this.network.scheduler.now
     this.#crashed.resolve()
     this.#held = []
+    this.lines?.closeAll()
     this.network.vanish(this)
   }
 
@@ -354,9 +364,14 @@ export class SimNode implements Host {
     this.network.disturbed()
   }
 
+  block (): void {
+    this.freeze()
+    this.isBlocked = true
+  }
+
   thaw (order: WakeOrder): void {
     if (!this.isFrozen) return
-    this.isFrozen = false
+    this.isFrozen = this.isBlocked = false
     this.wokenAt = this.network.scheduler.now
     this.network.disturbed()
     const held = this.#held

@@ -189,6 +189,7 @@ export class SimTransport {
       isConnected: id => this.connectionTo(id) !== undefined,
       unreached: (id, isRefused) => this.#node.core.network.reach.unreached(id, isRefused),
       ping: (id, timeout) => this.#node.core.network.ping(id, timeout),
+      isHarmlesslyBlocked: id => this.#node.core.network.peer(id).mailbox.isHarmlesslyBlocked,
       pingBy: (via, id, timeout) => this.#node.core.network.pingBy(via, id, timeout)
     }
   }

@@ -11,7 +11,7 @@ import { withoutStacks } from './no-stacks.ts'
 import { Origin } from './origin.ts'
 import { OverlapsRun } from './overlaps.ts'
 import { Pages } from './pages.ts'
-import { placesOf, planOf, withClients, withFirewalls, withMakers, withQuorum } from './plan.ts'
+import { placesOf, planOf, withClients, withFirewalls, withMailboxes, withMakers, withQuorum } from './plan.ts'
 import { Scheduler } from './sim-clock.ts'
 import { SimMachine } from './sim-machine.ts'
 import { SimNetwork } from './sim-network.ts'
@@ -73,11 +73,14 @@ export interface SimulateOptions {
   quorum?: boolean
   /** Most members are client-only, except in 'overlaps'. @default by the seed, unless `kind` or `makers` is given */
   clients?: boolean
+  /** The members have mailboxes, and their event loops block. @default false */
+  mailboxes?: boolean
 }
 
-function kindOf (seed: number, { quorum, clients }: SimulateOptions): NonNullable<SimulateOptions['kind']> {
-  if ((seed >> 3) % 4 === 3 && quorum !== true && clients !== true) return 'fills'
-  if (seed % 5 >= 3 && quorum !== true && clients !== true) return 'overlaps'
+function kindOf (seed: number, { quorum, clients, mailboxes }: SimulateOptions): NonNullable<SimulateOptions['kind']> {
+  const isPlain = quorum !== true && clients !== true && mailboxes !== true
+  if ((seed >> 3) % 4 === 3 && isPlain) return 'fills'
+  if (seed % 5 >= 3 && isPlain) return 'overlaps'
   return seed % 3 === 0 ? 'deploys' : 'faults'
 }
 
@@ -91,7 +94,7 @@ export async function simulate (seed: number, options: SimulateOptions = {}): Pr
   const { quorum = isFree && seed % 11 < 3, clients = isFree && seed % 13 < 4 } = options
   const run = kind === 'overlaps' || kind === 'fills'
     ? new (kind === 'fills' ? FillsRun : OverlapsRun)(seed, isTraced)
-    : new Run(seed, isTraced, timing, kind, makers, { quorum, clients })
+    : new Run(seed, isTraced, timing, kind, makers, { quorum, clients, mailboxes: options.mailboxes === true })
   await withoutStacks(isTraced, () => run.go())
   return run.outcome()
 }
@@ -125,7 +128,7 @@ class Run {
 
   constructor (
     seed: number, isTraced: boolean, timing: TimingPreset, kind: PlanKind, makers: Makers,
-    { quorum, clients }: { quorum: boolean, clients: boolean }
+    { quorum, clients, mailboxes }: Record<'quorum' | 'clients' | 'mailboxes', boolean>
   ) {
     this.#makers = makers
     // a stream of its own for each concern: the schedule does not change with what the code makes of it
@@ -147,7 +150,8 @@ class Run {
     this.#places = placesOf(IDS.length, forPlaces)
     const basic = withFirewalls(withMakers(planOf(kind, forPlan), makers, forMakers), kind, forFirewalls)
     const ofOwners = quorum ? withQuorum(basic, forFirewalls) : basic
-    const plan = this.#plan = clients ? withClients(ofOwners, forFirewalls) : ofOwners
+    const ofMembers = clients ? withClients(ofOwners, forFirewalls) : ofOwners
+    const plan = this.#plan = mailboxes ? withMailboxes(ofMembers) : ofMembers
     // the short delay exceeds a round trip, so only faults and spikes cause hedges
     plan.options.hedge = ([undefined, 100, 100, 100, undefined, 100, false] as const)[seed % 7]
     if (seed % 5 === 1 && !quorum) plan.maxWriteWait = 50
@@ -303,6 +307,7 @@ class Run {
       name,
       origin: this.#origin,
       quorum,
+      hasMailbox: this.#plan.hasMailboxes,
       maxWriteWait: index % 2 === 0 ? this.#plan.maxWriteWait : undefined,
       options: this.#isIdle(index) ? { ...options, hot: false } : options,
       makers: this.#makers,

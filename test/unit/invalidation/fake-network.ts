@@ -1,6 +1,9 @@
 // A cluster as the rules of coherence see it, whose answers a test gives.
 
 import { peerIdFromString } from '@libp2p/peer-id'
+import { Silence } from '../../../src/rpc/liveness/silence.ts'
+import { PeerMailbox } from '../../../src/rpc/mail/peer-mailbox.ts'
+import { systemClock } from '../../../src/util/clock.ts'
 import type { Lease } from '../../../src/memory/lease.ts'
 import type { ClusterView, InvalidatedGroup } from '../../../src/invalidation/ports.ts'
 import type { Network } from '../../../src/rpc/network.ts'
@@ -14,7 +17,7 @@ export const PEER_ID = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJch
 type RemovalPeer = Pick<
   Peer,
   'id' | 'peerId' | 'lease' | 'lastContact' | 'isGone' | 'notifiedUntil' | 'call' | 'reached' | 'avoid' | 'endStreams' |
-  'isAsked' | 'openSince' | 'post' | 'speaks'
+  'isAsked' | 'openSince' | 'post' | 'speaks' | 'mailbox' | 'wasMet'
 > & { stalls: Pick<Peer['stalls'], 'whenStalled'> }
 
 export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endLeases'> {
@@ -79,8 +82,10 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
       notifiedUntil: this.held.get(id) ?? -Infinity,
       isGone: this.gone.has(id),
       isAsked: true,
+      wasMet: true,
       openSince: Infinity,
       stalls: { whenStalled: () => () => {} },
+      mailbox: new PeerMailbox({ silence: new Silence(systemClock), ping: () => {} }, systemClock),
       speaks: () => true,
       post: () => {},
       call: async <Q, A>({ name }: Message<Q, A>, question: Q) => await this.#answer(id, name, question) as A,
@@ -138,6 +143,10 @@ export class FakeGroup implements InvalidatedGroup {
   transfer = {
     beforeSetOf: () => undefined,
     holderOf: () => undefined,
+    holderOnRing: () => undefined,
+    ownerOnRing: () => undefined,
+    keepForOwner: () => false,
+    extendReplica: () => false,
     backupsOf: () => [],
     keep: () => false,
     replicated: async () => {},

@@ -1,5 +1,6 @@
 // The removal protocol of one node, on a fake network.
 
+import { Mailbox } from '../../../src/rpc/mail/mailbox.ts'
 import { AwakeClock } from '../../../src/util/awake-clock.ts'
 import { Coherence } from '../../../src/invalidation/coherence.ts'
 import { Answerers } from '../../../src/rpc/answering/answerers.ts'
@@ -7,6 +8,7 @@ import { FakeClock } from '../../support/fake-clock.ts'
 import { fakeLog } from '../../support/fake-log.ts'
 import { seeded } from '../../support/seeds.ts'
 import { FakeGroup, FakeNetwork } from './fake-network.ts'
+import type { MailboxContext } from '../../../src/rpc/mail/context.ts'
 import type { Ports } from '../../../src/invalidation/ports.ts'
 import type { Message } from '../../../src/rpc/messages/message.ts'
 
@@ -30,6 +32,7 @@ export function fixture (ring: string[], clock = new FakeClock()): Fixture {
   const ports: Ports = {
     view: network,
     network: network as unknown as Ports['network'],
+    mailbox: new Mailbox({ clock } as Partial<MailboxContext> as MailboxContext, undefined),
     groups,
     clock,
     awake: new AwakeClock(clock),
