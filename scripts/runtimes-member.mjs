@@ -1,6 +1,7 @@
 // One of the two members of scripts/runtimes.mjs: reads all keys, small and large values with a Date in each, and
 // reports what that took.
 
+import assert from 'node:assert/strict'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { createGroupcache, host } from 'groupcache'
 
@@ -27,6 +28,14 @@ await new AsyncLocalStorage().run('a request', () => reports.getOrSet(index, () 
   .catch(err => { if (err.name !== 'TimeoutError') throw err })
 late.resolve('late')
 if (await reports.getOrSet(index, () => 'own') !== 'own') throw new Error('the late result of a request was cached')
+// a runtime that hides its contexts must give no tenant another's rows, and must cache with one line
+const tenant = new AsyncLocalStorage()
+for (const [name, options, uncached] of [['unscoped', {}, 4], ['scoped', { scope: tenant }, 0]]) {
+  const invoices = cache.memoize(`${name} ${index}`, async () => tenant.getStore(), options)
+  for (const each of ['acme', 'bolt', 'acme', 'bolt']) assert.equal(await tenant.run(each, invoices), each)
+  assert.equal(invoices.group.stats().uncached.context, uncached)
+  assert.equal(invoices.group.stats().loads, options.scope ? 2 : 0)
+}
 // the other member may still be reading from this one
 await done.set(index, true, { ttl: 60_000 })
 while (!await done.get(index === '0' ? '1' : '0', { signal })) await new Promise(resolve => { setTimeout(resolve, 50) })

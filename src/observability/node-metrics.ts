@@ -16,7 +16,8 @@ import type { LoadOutcome, Observer } from '../base/tracing.ts'
 import type { CounterGroup, HistogramGroup, Metrics } from '@libp2p/interface'
 import type { Histogram as PrometheusHistogram, Registry } from 'prom-client'
 
-type GroupNumbers = Omit<GroupStats & GroupFigures, 'name' | 'slowest' | 'failure' | 'uncached'>
+type GroupNumbers =
+  Omit<GroupStats & GroupFigures, 'name' | 'slowest' | 'failure' | 'uncached'> & { uncachedCalls: number }
 type MetricTable = Partial<Record<keyof GroupNumbers, [name: string, help: string]>>
 type MetricValues = Readonly<Record<string, number>>
 
@@ -37,6 +38,7 @@ const GROUP_COUNTERS: MetricTable = {
   loadErrors: ['groupcache_load_errors_total', 'Runs of the loader that returned no value.'],
   verified: ['groupcache_verified_total', 'Hits that the option verify compared with the database.'],
   mismatches: ['groupcache_mismatches_total', 'Verified hits that differed from the database, and were not removed.'],
+  uncachedCalls: ['groupcache_uncached_calls_total', 'Calls that ran uncached until their function gets an option.'],
   takenOver: ['groupcache_taken_over_total', 'Values that came from their previous owners instead of a load.'],
   serverGets: ['groupcache_server_gets_total', 'Values that other members requested from this node.'],
   evictions: ['groupcache_evictions_total', 'Entries evicted to stay within the limits.'],
@@ -111,7 +113,7 @@ export function nodeMetrics (
     return group
   }
   const byGroup = (field: string): MetricValues =>
-    Object.fromEntries(figures.groups().map(group => [group.name, group[field as keyof GroupNumbers]]))
+    Object.fromEntries(figures.groups().map(group => [group.name, group[field as Exclude<keyof GroupNumbers, 'uncachedCalls'>]]))
 
   /** By group, its figures when the metrics were last read. Empty once it is closed: a new one may take its name. */
   const lastRead = new Map<string, MetricValues>()
@@ -122,7 +124,8 @@ export function nodeMetrics (
     const previous = new Map(lastRead)
     for (const name of lastRead.keys()) lastRead.set(name, {})
     for (const group of figures.groups()) {
-      const totals = { ...group as GroupNumbers, ...resultsOf(group) }
+      const uncachedCalls = Object.values(group.uncached).reduce((sum, calls) => sum + calls)
+      const totals = { ...{ ...group, uncachedCalls } as GroupNumbers, ...resultsOf(group) }
       const added = (field: string): number => increase(field, totals, previous.get(group.name))
       lastRead.set(group.name, totals)
       for (const [field, counter] of groupCounters) counter.increment({ [group.name]: added(field) })

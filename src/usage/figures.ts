@@ -98,7 +98,9 @@ const isGroup = object(OF_GROUP, {
   /** The slowest loads of the last ten minutes, slowest first. */
   slowest: list(object(['ms'], { key: text })),
   /** The error of the last failed load in the last ten minutes; '' = none failed. */
-  failure: text
+  failure: text,
+  /** As in GroupStats. A member of 1.0 does not say. */
+  uncached: optional(object(['context'], {}))
 })
 
 export type PastFigures = Figures['past'][number]

@@ -102,5 +102,5 @@ function isOfAgent (storage: object, store: unknown): boolean {
 /** The profiler keeps two native objects: one for the active span, and one for the context of its samples. */
 function isOfDatadogProfiler (store: object): boolean {
   return hasFields(store, 'appendAttributes', 'debugBytes', 'invalidate') ||
-    (!Array.isArray(store) && Reflect.ownKeys(store).join() === '0')
+    (Reflect.ownKeys(store).join() === '0' && String(store.constructor) === 'function () { [native code] }')
 }

@@ -43,7 +43,7 @@ export function summarizeGroups (members: readonly FiguresPair[], previous: Grou
     seconds: (figures.process.uptime - (before?.process.uptime ?? Infinity)) / 1_000
   })))
   return Array.from(groupBy(reports, ({ name }) => name), ([name, parts]) => {
-    type Counter = Exclude<keyof GroupFigures, 'name' | 'slowest' | 'failure'>
+    type Counter = Exclude<keyof GroupFigures, 'name' | 'slowest' | 'failure' | 'uncached'>
     const sum = (field: Counter): number => sumBy(parts, part => part[field])
     const rate = (field: Counter): number => sumBy(parts, ({ before, seconds, [field]: count }) =>
       before === undefined || seconds <= 0 ? 0 : Math.max(0, count - (before[field] ?? 0)) / seconds)
@@ -63,6 +63,7 @@ export function summarizeGroups (members: readonly FiguresPair[], previous: Grou
       evictions: rate('evictions'),
       verified: sum('verified'),
       mismatches: sum('mismatches'),
+      callsInContext: sumBy(parts, ({ uncached }) => uncached?.context ?? 0),
       copies: sum('hotItems'),
       seconds: sum('secondItems'),
       bytes: sum('bytes') + sum('hotBytes') + sum('secondBytes'),

@@ -110,6 +110,10 @@ export const HELP = {
     'an-outdated-value-comes-back',
     'A write lacks a removal. The log names the field and the tags of a value.'
   ),
+  context: help(
+    'groupcache_unknown_context',
+    "Give the cache a `scope` if an async context holds a tenant, and otherwise `context: 'none'`."
+  ),
   memory: help('too-little-memory', 'Raise its maxBytes, or add members.'),
   tooLarge: help('too-little-memory', 'Raise its maxBytes, or cache smaller values.'),
   misses: help(
@@ -211,6 +215,8 @@ export interface GroupTotal extends GroupFacts {
   /** The milliseconds over which `recentAgain` was counted. */
   recentMs: number
   recentMismatches: number
+  /** Calls that ran uncached since the members started, because no option says what their async context means. */
+  callsInContext: number
   /** The bytes of a value that has lately exceeded the group's limit at its owner; 0 = there was none. */
   tooLarge: number
   /** Rates per second. */
@@ -244,6 +250,10 @@ export function groupFindings (group: GroupTotal, previous: readonly Finding[] =
   if (recentMismatches > 0) {
     const found = plural(recentMismatches, 'outdated hit')
     findings.push(warning(`verify has found ${found} in ${name} in the last half minute`, HELP.stale))
+  }
+  if (group.callsInContext > 0) {
+    const calls = plural(group.callsInContext, 'call')
+    findings.push(warning(`${name} runs uncached inside an async context: ${calls} so far`, HELP.context))
   }
   if (isTooSmall(group, previous.some(({ advice }) => advice === HELP.memory.advice))) {
     const rate = count(recentAgain / recentMs * 1_000)

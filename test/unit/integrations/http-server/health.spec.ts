@@ -46,6 +46,7 @@ const textOf = (one: MemberFacts): string => findingsOf(one).map(({ level, text 
 const group = (facts: Partial<GroupTotal>): GroupTotal => ({
   ...NO_FIGURES,
   recentMismatches: 0,
+  callsInContext: 0,
   misses: 0,
   members: 3,
   name: 'users',
