@@ -1,3 +1,3 @@
 export async function register () {
-  if (process.env.NEXT_RUNTIME === 'nodejs') await (await import('groupcache/next')).startMember()
+  if (process.env.NEXT_RUNTIME === 'nodejs') await (await import('groupcache/next')).startMember({ context: 'none' })
 }

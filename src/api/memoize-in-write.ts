@@ -3,7 +3,7 @@
 import { warnOfInference } from '../base/context-option.ts'
 import { watchingReads } from '../group/tags/dependencies.ts'
 import { GroupHandle } from './group-handle.ts'
-import { getUnshared, isTouchedByWrite, runUncached } from './uncached.ts'
+import { getUnshared, isTouchedByWrite, patiently, runUncached } from './uncached.ts'
 import type { GroupState } from '../group/group-state.ts'
 import type { MemoizedCall, CallMakers } from './memoize-maker.ts'
 
@@ -28,9 +28,10 @@ export async function callInWrite<V> (
   if (maySeeTransaction || isTouchedByWrite(state, name, key, state.ownDependencies(key))) {
     return getUnshared(state, key, maker, 'untagged', { signal })
   }
-  // a failure may be for lack of an uncommitted row
-  const getShared = (): Promise<Outcome<V> | undefined> =>
-    outcomeOf(state, () => GroupHandle.getOrMake(group, key, signal, () => maker)).catch(() => undefined)
+  // a failure may be for lack of an uncommitted row, and a hanging load may be waiting for the writer's connection
+  const getShared = (): Promise<Outcome<V> | undefined> => outcomeOf(state, () =>
+    patiently(state, GroupHandle.getOrMake(group, key, signal, () => maker), { timeout: state.settings.loadTimeout })
+  ).catch(() => undefined)
   const mayBeTouched = (): boolean => reads.hasTags || state.host.written?.hasWritten(reads.knownSources) === true
   let sharing: ReturnType<typeof getShared> | undefined
   if (!mayBeTouched()) {

@@ -55,6 +55,16 @@ describe('a memoized function that takes longer than the default loadTimeout', (
     expect(await report.group.has(report.key())).to.equal(false)
   })
 
+  it('runs for a writer, whose connection it may be waiting for', async () => {
+    const cache = (await sharedCluster('a', 'b')).member('a')
+    const transaction = new AsyncLocalStorage<true>()
+    const pool = Promise.withResolvers<string>()
+    const row = cache.memoize('row', () => transaction.getStore() === true ? 'in the transaction' : pool.promise)
+    expect(await cache.write(() => transaction.run(true, row))).to.equal('in the transaction')
+    pool.resolve('committed')
+    expect(await row()).to.equal('committed')
+  })
+
   it('answers an uncached call too, unless it has a loadTimeout of its own', async () => {
     const cluster = await sharedCluster('a', 'b')
     const request = new AsyncLocalStorage<object>()

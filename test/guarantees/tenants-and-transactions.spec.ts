@@ -1,7 +1,7 @@
 // Runs the programs of docs/tenants-and-transactions.md. Each prints what the comments after its `console.log` say.
 
 import { expect } from 'chai'
-import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { codeBlocks, readDocument } from '../support/documents.ts'
 import { Table } from '../support/memoized.ts'
 import { createQueue } from '../support/shared-work.ts'
@@ -12,11 +12,9 @@ const AsyncFunction = (async () => {}).constructor as new (...source: string[]) 
 
 describe('the page on tenants and transactions', () => {
   useVirtualTime()
+  // test/package/frameworks/contexts.spec.ts runs the service
   const programs = codeBlocks(readDocument('docs/tenants-and-transactions.md'))
-
-  it('has a wrong and a right program under each heading', () => {
-    expect(new Set(programs.map(({ heading, code }) => `${heading} ${code.split('\n')[0]}`)).size).to.equal(8)
-  })
+    .filter(({ heading }) => heading !== 'A service from start to end')
 
   for (const { heading, code, line } of programs) {
     it(`${heading}: line ${line}`, async () => {
@@ -29,11 +27,10 @@ describe('the page on tenants and transactions', () => {
       }
       table.update('tea', '5')
       const scope = {
-        AsyncResource,
         sleep,
         cache: (await sharedCluster('a', 'b')).member('a'),
         console: { log: (value: unknown) => printed.push(String(value)) },
-        currentTenant: () => tenants.getStore(),
+        tenants,
         request: (tenant: string, handler: (connection: object) => unknown) =>
           tenants.run(tenant, handler, Object.assign(connection, { tenant })),
         db: {
@@ -42,7 +39,6 @@ describe('the page on tenants and transactions', () => {
           setPrice: table.update.bind(table),
           transaction: table.transaction.bind(table)
         },
-        bank: { slowRate: () => sleep(100).then(() => 1.1) },
         queue: { add: createQueue(1) }
       }
       await new AsyncFunction(...Object.keys(scope), code)(...Object.values(scope)).finally(() => {

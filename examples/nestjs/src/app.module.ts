@@ -7,7 +7,7 @@ import { ProductsController } from './products.controller'
 import { ProductsService } from './products.service'
 
 const { DATABASE_URL: url, CACHE_SECRET: secret, CACHE } = process.env
-const cache = { cluster: 'nestjs-shop', secret, discovery: [host()], listen: ['127.0.0.1:0'] }
+const cache = { cluster: 'nestjs-shop', secret, discovery: [host()], listen: ['127.0.0.1:0'], context: 'none' as const }
 
 @Module({
   imports: [

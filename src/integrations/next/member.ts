@@ -44,7 +44,7 @@ export function currentSite (): Site | BuildSite | undefined {
  * @example
  * // instrumentation.js
  * export async function register () {
- *   if (process.env.NEXT_RUNTIME === 'nodejs') await (await import('groupcache/next')).startMember()
+ *   if (process.env.NEXT_RUNTIME === 'nodejs') await (await import('groupcache/next')).startMember({ context: 'none' })
  * }
  */
 export async function startMember (options: GroupcacheOptions = {}): Promise<StandaloneGroupcache | undefined> {

@@ -1,6 +1,7 @@
 // What the live page, `groupcache top` and `groupcache check` are told about a cluster.
 
 import { expect } from 'chai'
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { mock } from 'node:test'
 import { createApp, type HttpApp } from '../../../src/integrations/http-server/app.ts'
 import { serverSettings } from '../../../src/integrations/http-server/options.ts'
@@ -59,6 +60,14 @@ describe('the live page', () => {
     expect(members.map(({ enabled, findings }) => [enabled, findings[0]?.text]))
       .to.have.deep.members([[true, undefined], [false, 'has caching turned off']])
     expect(verdict.story).to.include('2 members, 1 with caching turned off.')
+  })
+
+  it('names a function that runs uncached inside an async context, at any member', async () => {
+    const cluster = await startCluster(['a', 'b'], { context: undefined })
+    await new AsyncLocalStorage().run('request', cluster.member('b').memoize('invoices', () => []))
+    await open(cluster.member('a'))
+    await eventually(() => page.look.whole.verdict.level === 'warn')
+    expect(reasons()).to.equal('invoices runs uncached inside an async context: 1 call so far')
   })
 
   it('says that a member lacks its quorum', async () => {
