@@ -6,9 +6,9 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { UnknownArgumentsError, show } from '../base/errors.ts'
 import { guardScopes } from '../base/scope.ts'
 import { unscopedKey } from '../base/scoped-keys.ts'
+import { tagsOption } from '../base/validation.ts'
 import { copyData } from '../memory/codec/index.ts'
 import { givenTtl } from '../base/validation.ts'
-import { onlyReturnsArray, sourceOf } from '../util/source-text.ts'
 import { DOUBTS } from './memoize-doubts.ts'
 import { decodeArguments } from './memoize-key.ts'
 import type { LoadContext } from '../base/types/group.ts'
@@ -42,7 +42,8 @@ export function runnerOf<V> (definition: Definition<V>, onUncached: (doubt: Doub
     try {
       value = await fn.apply(self, given)
     } catch (err) {
-      setTagsOfFailure(context, args)
+      // a write with one of these ends the back-off
+      setTags(tagsWithoutResult(args))
       throw err
     }
     const tagsOfCall = typeof tags === 'function' ? tags(value, ...args) : tags
@@ -61,12 +62,14 @@ export function runnerOf<V> (definition: Definition<V>, onUncached: (doubt: Doub
     return value
   }
 
-  /** A write with one of these tags ends the back-off. An empty array stands in for a row, and for a list. */
-  function setTagsOfFailure ({ setTags }: LoadContext<V>, args: unknown[]): void {
+  /** Many `tags` functions use the arguments. An empty array stands in for a row, and for a list of rows. */
+  function tagsWithoutResult (args: unknown[] | undefined): readonly string[] {
+    if (typeof tags !== 'function') return tags
     try {
-      setTags(typeof tags === 'function' ? tags([] as V, ...args) : tags)
+      return args === undefined ? [] : tagsOption('tags', tags([] as V, ...args))
     } catch {
       // the tags need the result
+      return []
     }
   }
 
@@ -90,19 +93,6 @@ export function runnerOf<V> (definition: Definition<V>, onUncached: (doubt: Doub
       context.setTtl(0)
       return value
     },
-    knownTags: key => typeof tags !== 'function' ? tags : keys === 'arguments' ? tagsWithoutResult(tags, key) : []
-  }
-}
-
-/**
- * Many `tags` functions use only the arguments. One that needs the result throws, or names the wrong tags. One that
- * may have a side effect is not called.
- */
-function tagsWithoutResult (tags: (value: never, ...args: unknown[]) => unknown, key: string): readonly string[] {
-  try {
-    const args = decodeArguments(unscopedKey(key)) ?? []
-    return onlyReturnsArray(sourceOf(tags)) ? tags(undefined as never, ...args) as string[] : []
-  } catch {
-    return []
+    knownTags: key => tagsWithoutResult(keys === 'arguments' ? decodeArguments(unscopedKey(key)) : undefined)
   }
 }

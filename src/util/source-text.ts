@@ -8,8 +8,3 @@ export function sourceOf (fn: (...args: never[]) => unknown): string {
 export function isArrow (text: string): boolean {
   return /^(?:async\b\s*)?(?:\(|[\w$]+\s*=>)/.test(text)
 }
-
-/** Whether this is an arrow function that returns an array literal and calls nothing, and so has no side effect. */
-export function onlyReturnsArray (text: string): boolean {
-  return /^(?:\([^()]*\)|[\w$]+)\s*=>\s*\[[^()]*\]$/.test(text)
-}

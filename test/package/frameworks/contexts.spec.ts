@@ -2,7 +2,7 @@
 // because the hooks of cls-hooked cannot be removed again.
 
 import { expect } from 'chai'
-import { cp } from 'node:fs/promises'
+import { cp, writeFile } from 'node:fs/promises'
 import { startPrivatePostgres, type PrivatePostgres } from '../../../scripts/private-postgres.ts'
 import { codeBlocks, readDocument } from '../../support/documents.ts'
 import { execute, usePackages } from '../../support/installed.ts'
@@ -26,7 +26,7 @@ describe('the async context in real libraries', function () {
     'typeorm@1', 'typeorm-transactional@0.6', 'reflect-metadata', 'sequelize@6', 'cls-hooked@4', 'pg@8', 'p-queue@10',
     'dataloader@2', '@prisma/orm-postgres@8', 'knex@3', 'async-mutex@0.6', 'generic-pool@3', 'fastq@1', 'bottleneck@2',
     'p-limit-4@npm:p-limit@4', 'p-limit-5@npm:p-limit@5', 'p-limit-6@npm:p-limit@6', 'p-limit-7@npm:p-limit@7',
-    'p-queue-9@npm:p-queue@9'
+    'p-queue-9@npm:p-queue@9', 'express@5', 'nestjs-cls', '@nestjs/common', '@nestjs/core', 'rxjs'
   )
   before(() => cp(new URL('contexts', import.meta.url), path(), { recursive: true }))
   after(() => postgres?.stop())
@@ -86,6 +86,24 @@ describe('the async context in real libraries', function () {
       .to.include(recipe?.code)
     expect(await run('prisma-8')).to.deep.equal({
       afterRollback: [OLD], afterCommit: [NEW], beforeInsert: [null], afterInsert: [NEW], warnings: []
+    })
+  })
+
+  it("keeps tenants apart with cls-hooked, and with the manual's scope for nestjs-cls", async () => {
+    const [scope = ''] = /\{ getStore: \(\) => cls\..*\) \}(?= \}\))/.exec(readDocument('docs/with-your-framework.md')) ?? []
+    expect(readDocument('test/package/frameworks/contexts/scopes.mjs')).to.include(`scope: ${scope} }`)
+    expect(await run('scopes')).to.deep.equal({
+      unscoped: ['acme', 'bolt'], scoped: ['acme', 'bolt'], loads: [0, 2], warnings: ['GROUPCACHE_UNKNOWN_CONTEXT']
+    })
+  })
+
+  it('caches and stays right in the service of the page on tenants, as printed, without a warning', async () => {
+    for (const { code } of codeBlocks(readDocument('docs/tenants-and-transactions.md'))) {
+      const [, name] = /^\/\/ (\w+\.js)\n/.exec(code) ?? []
+      if (name !== undefined) await writeFile(`${path()}/${name}`, code.replace("'billing'", `'billing ${process.pid}'`))
+    }
+    expect(await run('billing')).to.deep.equal({
+      first: ['2 1'], cached: ['2 1'], afterRollback: ['500 2 1'], afterCommit: ['204 1 1'], printed: [], warnings: []
     })
   })
 

@@ -6,6 +6,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { codeBlocks, readDocument, ROOT } from '../../support/documents.ts'
 import { freePort } from '../../../examples/free-ports.ts'
 import { until } from '../../support/until.ts'
@@ -28,11 +29,12 @@ describe('the service in the documents', function () {
   after(() => { rmSync(folder, { recursive: true }) })
 
   for (const name of ['express.js', 'fastify.js', 'hono.js', 'server.cjs']) {
-    it(`answers with a new price at both processes: ${name}`, async () => {
+    it(`answers with a new price at both processes, and runs no call uncached: ${name}`, async () => {
       const ports = [await freePort(), await freePort()]
       const children = ports.map(port =>
-        spawn(process.execPath, [name], { cwd: folder, env: { ...process.env, PORT: `${port}` }, stdio: 'ignore' })
+        spawn(process.execPath, [name], { cwd: folder, env: { ...process.env, PORT: `${port}` }, stdio: 'pipe' })
       )
+      const printed = Promise.all(children.map(({ stderr }) => text(stderr)))
       try {
         const ask = (process: number, path: string, method = 'GET'): Promise<Response> =>
           fetch(`http://127.0.0.1:${ports[process]}/prices/${path}`, { method, signal: AbortSignal.timeout(40_000) })
@@ -62,6 +64,7 @@ describe('the service in the documents', function () {
         for (const child of children) child.kill()
         await ended
       }
+      expect((await printed).join()).not.to.include('runs uncached')
     })
   }
 })

@@ -18,7 +18,8 @@ await pool.query(`
   create table products (id integer primary key, cents integer not null);
   insert into products select id, ${OLD} from generate_series(1, ${IDS.length}) as id`)
 
-const start = discovery => createGroupcache({ cluster: 'shop', listen: ['127.0.0.1:0'], discovery, log: false })
+export const start = (discovery, options = { context: 'none' }) =>
+  createGroupcache({ cluster: 'shop', listen: ['127.0.0.1:0'], discovery, log: false, ...options })
 export const cache = await start([])
 export const members = [cache, await start([bootstrap([String(cache.multiaddrs[0])])])]
 await Promise.all(members.map(member => member.ready({ members: 2 })))
