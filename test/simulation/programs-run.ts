@@ -1,13 +1,13 @@
 // Generated programs from the command line: npm run simulate -- programs --count 5000
 //
-//   --search seeds, short or races   the source of the programs; --from and --count select some
+//   --search NAME                    the source: seeds, short, blocks or races; --from and --count select some
 //   --failures N                     goes on until so many have failed
 //   --build COMMIT                   runs them on a commit instead of the working tree
 //   --replay JSON                    runs one program, and prints its trace
 
 import { parseArgs } from 'node:util'
 import { loadBuild } from '../support/programs/build.ts'
-import { RACES, SEARCHES, SHORT, showFailure, type Run } from '../support/programs/search.ts'
+import { BLOCKS, RACES, SEARCHES, SHORT, showFailure, type Run } from '../support/programs/search.ts'
 import { runProgram } from '../support/programs/world.ts'
 import type { Program } from '../support/programs/program.ts'
 
@@ -33,7 +33,7 @@ async function replay (run: Run, program: Program): Promise<void> {
 
 async function runMany (run: Run, name: keyof typeof SEARCHES): Promise<void> {
   const from = Number(values.from)
-  const count = Number(values.count ?? (name === 'seeds' ? 500 : { short: SHORT, races: RACES }[name].all.length))
+  const count = Number(values.count ?? (name === 'seeds' ? 500 : { short: SHORT, blocks: BLOCKS, races: RACES }[name].all.length))
   let [done, failed] = [0, 0]
   for (; done < count && failed < Number(values.failures); done++) {
     const failure = await SEARCHES[name](run, from + done)

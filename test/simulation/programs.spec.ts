@@ -8,6 +8,7 @@ import { SEED } from '../support/seeds.ts'
 
 const SHORT_PROGRAMS = 200
 const LONG_PROGRAMS = 8
+const BLOCKED_PROGRAMS = 20
 /** Of the faults of one race, every so many are tried. */
 const FAULT_STRIDE = 11
 
@@ -30,6 +31,10 @@ describe('generated programs', function () {
 
   it('get only allowed results, and run no needless query, in many steps', async () => {
     for (let i = 0; i < LONG_PROGRAMS; i++) expectNone(await SEARCHES.seeds(run, SEED * LONG_PROGRAMS + i))
+  })
+
+  it('get only allowed results in the first step after a block', async () => {
+    for (let i = 0; i < BLOCKED_PROGRAMS; i++) expectNone(await SEARCHES.blocks(run, SEED * BLOCKED_PROGRAMS + i))
   })
 
   it('get only allowed results when a message is held back, or a member crashes at it', async () => {

@@ -72,6 +72,9 @@ export async function loadBuild (commit?: string): Promise<Build> {
 const editSources: Plugin = {
   name: 'edit-sources',
   setup (bundler) {
+    bundler.onResolve({ filter: /^file:/ }, ({ path }) => ({ path, external: true }))
+    bundler.onLoad({ filter: /mail.line-transport\.ts$/ }, () =>
+      ({ contents: `export { VirtualLines as TlsLines } from '${import.meta.resolve('./lines.ts')}'` }))
     bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => {
       // some modules read the files next to them
       const source = readFileSync(path, 'utf8').replaceAll('import.meta.url', JSON.stringify(pathToFileURL(path)))

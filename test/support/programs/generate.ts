@@ -1,4 +1,5 @@
-// Three sources of programs: all short ones, longer ones by seed, and a write between two reads under each fault.
+// The sources of programs: all short ones, longer ones by seed, each step after a block, and a write between two reads
+// under each fault.
 
 import * as fc from 'fast-check'
 import { KINDS, type Setup } from './application.ts'
@@ -32,6 +33,21 @@ export function * shortPrograms (): Generator<Program> {
             yield { setup, members: 1, lines: [...before, ...arrange(first, second)], seed: seed++ }
           }
         }
+      }
+    }
+  }
+}
+
+/** Every write beside a blocked process, followed by every read or write as the first thing that this process does. */
+export function * blocks (): Generator<Program> {
+  const warmUp = WARM_UP.map(([, step]): Line => ['b', step])
+  let seed = 0
+  for (const setup of SETUPS) {
+    const writes = stepsFor(setup, 'write')
+    for (const first of writes) {
+      for (const second of [...stepsFor(setup, 'read'), ...writes]) {
+        const lines: Line[] = [...warmUp, ['b', 'block'], ['a', first], ['b', second]]
+        yield { setup: { ...setup, copies: seed % 3 === 0 ? 2 : 1 }, members: 2, lines, seed: seed++ }
       }
     }
   }

@@ -3,7 +3,7 @@
 import * as fc from 'fast-check'
 import { inspect } from 'node:util'
 import { seeded } from '../seeds.ts'
-import { anyProgram, races, shortPrograms, withEachFault } from './generate.ts'
+import { anyProgram, blocks, races, shortPrograms, withEachFault } from './generate.ts'
 import { showProgram, type Program } from './program.ts'
 import type { Outcome } from './world.ts'
 
@@ -18,6 +18,7 @@ export interface Failure {
 export const SEARCHES = {
   short: (run: Run, index: number) => findFailure(run, SHORT.at(index)),
   seeds: searchSeed,
+  blocks: (run: Run, index: number) => findFailure(run, BLOCKS.at(index)),
   races: (run: Run, index: number) => searchFaults(run, RACES.at(index))
 } satisfies Record<string, (run: Run, index: number) => Promise<Failure | undefined>>
 
@@ -42,6 +43,7 @@ class Shuffled {
 }
 
 export const SHORT = new Shuffled(shortPrograms)
+export const BLOCKS = new Shuffled(blocks)
 export const RACES = new Shuffled(races)
 
 async function findFailure (run: Run, program: Program): Promise<Failure | undefined> {

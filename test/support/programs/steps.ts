@@ -152,6 +152,7 @@ export const STEPS = {
   rollback: control((_, request) => request.end('rollback')),
   stop: control((app, { world }) => world.stop(app)),
   crash: control((app, { world }) => { world.crash(app) }),
+  block: control((app, { world }) => { world.block(app) }),
   'wait 5 ms': control(() => sleep(5)),
   'wait 2 s': control(() => sleep(2_000)),
   'age 10 s': control((_, { world }) => world.age(10_000)),

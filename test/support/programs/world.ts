@@ -6,6 +6,7 @@ import { VirtualClock, sleep } from '../virtual-time.ts'
 import { Application } from './application.ts'
 import { Fleet, type Member } from './fleet.ts'
 import { History } from './history.ts'
+import { VirtualLines } from './lines.ts'
 import { ACTORS, showLine, type Actor, type Line, type Program } from './program.ts'
 import { Request } from './request.ts'
 import { STEPS, stepsFor, type StepName } from './steps.ts'
@@ -33,6 +34,8 @@ interface Process {
 const LATENCY = 4
 /** Milliseconds for which a message is held back: longer than any program takes, and too short for a suspicion. */
 const HOLD_TIME = 300
+/** Milliseconds for which a process is blocked: longer than a few writes take, and too short for a suspicion. */
+const BLOCK_TIME = 150
 /** Milliseconds after which a step counts as hanging. */
 const STEP_TIMEOUT = 20_000
 /** Milliseconds after a crash within which the cluster has recovered. */
@@ -48,6 +51,7 @@ export async function runProgram (build: Build, program: Program): Promise<Outco
   Object.assign(build.systemClock, systemClock)
   Math.random = seeded(program.seed)
   build.setLimits(program.limits ?? {})
+  VirtualLines.areEnabled = program.lines.some(([, step]) => step === 'block')
   const history = new History()
   // oxlint-disable-next-line typescript/unbound-method -- it is put back
   const { emitWarning } = process
@@ -71,6 +75,8 @@ export class World {
   #deploys = 0
   /** The crashes from which the cluster has not recovered yet. */
   #crashes = 0
+  /** The same for blocks. */
+  #blocks = 0
   /** Undefined before the first line. */
   #messages: number | undefined
 
@@ -130,13 +136,32 @@ export class World {
     return this.stop(app)
   }
 
+  /**
+   * Blocks a process: no message reaches it but through its mailbox. It can still take steps, each of which is then the
+   * first thing that it does after the letters so far.
+   */
+  block (app: Application): void {
+    const lines = linesOf(this.#processOf(app).member)
+    if (lines === undefined) return
+    lines.blockedUntil = Date.now() + BLOCK_TIME
+    this.#history.travelTime = Math.max(this.#history.travelTime, 2 * LATENCY + BLOCK_TIME)
+    // a hedge or a repeated removal may cost a query
+    const loss = this.#history.beginLoss(value => value.setBy !== undefined)
+    this.#blocks++
+    setTimeout(() => {
+      this.#history.endWrite(loss)
+      this.#blocks--
+    }, 2 * HOLD_TIME)
+  }
+
   /** Kills a process, unless it is the last owner. */
   crash (app: Application): void {
     const process = this.#processOf(app)
     if (this.#isLastOwner(process)) return
     this.#history.note(`${process.name} crashes`)
     // with two copies, what was set survives any one fault
-    const isSurvived = this.#crashes++ === 0 && this.#program.setup.copies === 2 && this.#history.ringChanges === 0
+    const isSurvived = this.#crashes++ + this.#blocks === 0 &&
+      this.#program.setup.copies === 2 && this.#history.ringChanges === 0
     const loss = this.#history.beginLoss(value => isSurvived && value.setBy !== undefined)
     setTimeout(() => {
       this.#history.endWrite(loss)
@@ -219,7 +244,9 @@ export class World {
   }
 
   #onMessage (from: MemoryHost, to: MemoryHost): number {
-    const latency = Math.floor(Math.random() * LATENCY)
+    const receiver = VirtualLines.areEnabled ? this.#fleet.members.values().find(({ host }) => host === to) : undefined
+    const blockedFor = ((receiver && linesOf(receiver))?.blockedUntil ?? 0) - Date.now()
+    const latency = Math.max(0, blockedFor) + Math.floor(Math.random() * LATENCY)
     const { fault } = this.#program
     if (this.#messages === undefined || this.#messages++ !== fault?.message) return latency
     if (fault.is === 'held back') return HOLD_TIME
@@ -230,4 +257,8 @@ export class World {
     }, 0)
     return latency
   }
+}
+
+function linesOf ({ cache }: Member): VirtualLines | undefined {
+  return VirtualLines.running.get(cache.peerId.toString())
 }
