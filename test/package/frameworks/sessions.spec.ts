@@ -20,6 +20,8 @@ app.get('/page', (request, response) => response.send(request.session.user ?? 'g
 app.get('/login', (request, response) => response.send(request.session.user = 'ada'))
 app.get('/logout', (request, response) => request.session.destroy(err => response.send(err?.name ?? 'done')))
 app.get('/left', async (request, response) => response.json(await cache.group('sessions').getEntry(request.sessionID)))
+app.get('/change', (request, response) => response.send(request.session.cart = 'tea'))
+process.on('message', ms => process.send('busy', () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)))
 await cache.ready({ members: 3 })
 const server = app.listen(0, '127.0.0.1', () => process.send(server.address().port))
 process.on('disconnect', () => process.exit())`
@@ -35,9 +37,7 @@ describe('the store for express-session in the manual', function () {
     const files = codeBlocks(readDocument('docs/adapters.md')).filter(({ language }) => language === 'js')
     for (const { code } of [...files, { code: SERVER }]) {
       const [, file = ''] = /^\/\/ ([\w-]+\.js)/.exec(code) ?? []
-      // on a busy machine, the short times would cut writes short. guarantees/adapter.spec.ts tests them
-      const patient = code.replace(/'\d+ms'/g, "'60s'")
-      await writeFile(join(path(), file), patient.replace("cluster: 'shop'", `cluster: 'sessions ${process.pid}'`))
+      await writeFile(join(path(), file), code.replace("cluster: 'shop'", `cluster: 'sessions ${process.pid}'`))
     }
     children = [1, 2, 3].map(() => fork('server.js', { cwd: path(), execArgv: [] }))
     ports = await Promise.all(children.map(async child => (await once(child, 'message'))[0] as number))
@@ -62,6 +62,17 @@ describe('the store for express-session in the manual', function () {
       expect((await Promise.all([pages(), visit(n, 'logout')]))[1]).to.equal('done')
       expect(await pages(), `logout ${n}`).to.deep.equal(Array(4).fill('guest'))
     }
+  })
+
+  it('logs nobody out whose session is saved while a process is busy', async () => {
+    const visits = await Promise.all(Array.from({ length: 30 }, newVisitor))
+    const visitAll = (route: string): Promise<string[]> => Promise.all(visits.map(visit => visit(0, route)))
+    await visitAll('login')
+    const busy = children[1] as ChildProcess
+    busy.send(1_500)
+    await once(busy, 'message')
+    await visitAll('change')
+    expect(await visitAll('page')).to.deep.equal(Array(30).fill('ada'))
   })
 
   it('extends a session with each request', async () => {
