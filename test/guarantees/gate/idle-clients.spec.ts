@@ -60,6 +60,27 @@ describe('a client without a lease', () => {
     })
   }
 
+  it('delays no write while it has no group, and hears of all writes once it has one', async () => {
+    const cluster = await startCluster<Name>(['store', 'web', 'fn'], byName)
+    let price = 1
+    const define = (name: Name): Group<number> => cluster.member(name).group('prices', { load: () => price })
+    const web = define('web')
+    await sleep(LEASED)
+    await web.get('k')
+    cluster.isolate('fn')
+    price = 2
+    expect(await duration(cluster.member('web').clear())).to.be.below(50)
+    cluster.heal()
+    const fn = define('fn')
+    for (const delay of [0, 100, LEASED, 0]) {
+      await sleep(delay)
+      expect([await fn.get('k'), await fn.get('k')]).to.deep.equal([price, price])
+      price++
+      await web.remove('k')
+    }
+    expect(fn.stats().hotHits).to.be.above(0)
+  })
+
   it('has none of the removals broadcast again that it has not heard of, with a lease or without', async () => {
     const cluster = await startCluster<Name>(['store', 'web', 'fn'], byName)
     const { web } = await groupsOf(cluster)
