@@ -58,6 +58,11 @@ export class Monitor {
       })
   }
 
+  observeWrites ({ coherence }: RingCore): void {
+    const { metrics } = this
+    if (metrics !== undefined) coherence.calls.durations.onWait = ms => { metrics.writeEnded(ms) }
+  }
+
   start (): void {
     this.#isLeaving = false
     this.figures.start()

@@ -33,6 +33,8 @@ const WATCHED_FOR = 5_000
 const TICK = 100
 const TICKS = 10
 const MAX_HOTTEST = 20
+/** Milliseconds for which a member must have delayed a write to be named. */
+const SLOW_WRITE = 250
 /** Most groups whose memory use is reported in detail, the largest first. */
 const MAX_HOLDINGS = 20
 
@@ -104,6 +106,7 @@ export class NodeFigures {
   report ({ past, news = false, day = false, keys }: FiguresQuestion): Figures {
     const { groups, memory, cluster, clock, settings } = this.#node
     const { usage, events } = this
+    const { coherence } = cluster().core
     const now = clock.now()
     this.#watchedUntil = now + WATCHED_FOR
     if (this.#timers.has('tick')) this.#checkStall(this.#tickDue)
@@ -129,10 +132,12 @@ export class NodeFigures {
         cpu: (user + system) / 1_000,
         recentSlow: usage.waits.slow - (this.#slow[0] ?? 0),
         news: events.count,
-        ...cluster().core.coherence.fence.lacksQuorum && { lackedQuorum: settings.quorum },
+        ...coherence.fence.lacksQuorum && { lackedQuorum: settings.quorum },
         ...this.#node.isolation.isIsolated && { isolated: 1 }
       },
       waits: usage.waits.counts(),
+      writeWaits: coherence.calls.durations.counts(),
+      awaited: coherence.findAwaitedMembers(SLOW_WRITE),
       groups: figures,
       hottest: usage.keys.top(MAX_HOTTEST)
         .map(({ group, key, gets }) => ({ group, key, rate: Usage.rateOf(gets, this.#ticks / TICKS) })),
@@ -184,14 +189,15 @@ export class NodeFigures {
 
   /** Runs every SAMPLE_INTERVAL. @param count - of the samples since the start */
   #sample (count: number): void {
-    const { clock, memory } = this.#node
+    const { clock, memory, cluster } = this.#node
     const { waits } = this.usage
     const groups = this.groups(true)
     const at = this.#sampledAt = clock.now()
     this.#log.groups(groups)
     if (this.#slow.push(waits.slow) > RECENT_SAMPLES) this.#slow.shift()
     if (count % SAMPLES_PER_RECORD === 0) {
-      const record = { ...totalOf({ groups }), cached: memory.bytes, waits: waits.counts(), at }
+      const writeWaits = cluster().core.coherence.calls.durations.counts()
+      const record = { ...totalOf({ groups }), cached: memory.bytes, waits: waits.counts(), writeWaits, at }
       const minuteAgo = this.#records.at(-RECORDS_PER_MINUTE)
       if (this.#records.push(record) > MAX_RECORDS) this.#records.shift()
       if (minuteAgo !== undefined && count % (SAMPLES_PER_RECORD * RECORDS_PER_MINUTE) === 0) {

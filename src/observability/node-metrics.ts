@@ -6,7 +6,6 @@
 // - A hit costs nothing extra: the groups' own counters are read only when the metrics are read. The histograms get one
 //   observation per call that waits, per request and per run of a loader, however many keys these have.
 
-import * as messages from '../rpc/messages/all.ts'
 import VERSION from '../util/version.js'
 import type { GroupStats } from '../base/types/group.ts'
 import type { HandOverProgress } from '../base/types/groupcache.ts'
@@ -60,13 +59,11 @@ const GROUP_GAUGES: MetricTable = {
 /** Each worker of node:cluster reports the same for these, so they must not be added up. */
 const SAME_IN_ALL_WORKERS = /_(members|info)$/
 
-/** The kinds of requests that are reported to {@link Observer}. */
-const REQUESTS = [
-  ...new Set([
-    'get', 'get_many', 'moved', 'take_many', 'look',
-    ...Object.values(messages).flatMap(each => (typeof each === 'object' && 'name' in each ? [each.name] : []))
-  ])
-]
+/** The requests of gets, writes and probes. Each has a label; all others share one, because a label costs 20 series. */
+const REQUESTS: ReadonlySet<string> = new Set([
+  'get', 'get_many', 'settle', 'store', 'replace', 'touch', 'remove', 'forget', 'vote', 'confirm', 'ping'
+])
+const OTHER_REQUEST = 'other'
 /** Seconds. */
 const LOAD_BUCKETS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30]
 const OUTCOMES: LoadOutcome[] = ['ok', 'error', 'timeout', 'left']
@@ -77,6 +74,7 @@ const REQUEST_BUCKETS = [
 export interface NodeMetrics extends Observer {
   event (event: 'join' | 'leave' | 'fail' | 'ring_change'): void
   handOver (progress: HandOverProgress): void
+  writeEnded (ms: number): void
 }
 
 /** Registers all metrics, and returns what updates those that are not calculated on demand. */
@@ -205,18 +203,23 @@ export function nodeMetrics (
       buckets: LOAD_BUCKETS
     })
   )
+  const writes = metrics.registerHistogram(
+    ...named('groupcache_write_duration_seconds', 'Duration of the removals, sets and touches of local callers.', {
+      buckets: LOAD_BUCKETS
+    })
+  )
   const requests = histograms(
     'groupcache_rpc_duration_seconds',
     "Requests to other members until they were answered; a ping is a probe's round trip.",
     'request',
     REQUEST_BUCKETS,
-    REQUESTS
+    [...REQUESTS, OTHER_REQUEST]
   )
   const requestErrors = counters(
     'groupcache_rpc_errors_total',
     'Requests to other members that failed, or were not answered.',
     'request',
-    REQUESTS
+    [...REQUESTS, OTHER_REQUEST]
   )
   const memberEvents = counters(
     'groupcache_member_events_total',
@@ -247,15 +250,18 @@ export function nodeMetrics (
   /** The last progress of the hand-over that is running. */
   let progress: MetricValues = {}
   return {
+    writeEnded (ms) {
+      writes.observe(ms / 1_000)
+    },
     loadEnded (isOwner, outcome, ms) {
       (isOwner ? ownerLoads : fallbackLoads).observe({ [outcome]: ms / 1_000 })
     },
     answered (request, isFailure, ms) {
-      requests.observe({ [request]: ms / 1_000 })
+      requests.observe({ [labelOf(request)]: ms / 1_000 })
       if (isFailure) this.unanswered(request)
     },
     unanswered (request) {
-      requestErrors.increment({ [request]: true })
+      requestErrors.increment({ [labelOf(request)]: true })
     },
     event (event) {
       memberEvents.increment({ [event]: true })
@@ -269,6 +275,10 @@ export function nodeMetrics (
       progress = isDone ? {} : totals
     }
   }
+}
+
+function labelOf (request: string): string {
+  return REQUESTS.has(request) ? request : OTHER_REQUEST
 }
 
 /** The histogram of prom-client that libp2p's Prometheus implementation holds; undefined with other implementations. */

@@ -11,8 +11,12 @@ const MINUTES = 24 * 60
 /** The numbers in the main row of a minute, in this order. */
 const MAIN = ['gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached', 'median', 'p99'] as const
 /** The numbers in its second row. All second rows precede the main ones, and their first number is not known. */
-const OUTCOMES = [undefined, 'foundGets', 'failedGets'] as const
-const ADDITIVE = ['gets', 'hits', 'foundGets', 'failedGets', 'loads', 'loadErrors', 'peerErrors', 'cached'] as const
+const OUTCOMES = [undefined, 'foundGets', 'failedGets', 'writes', 'writeMedian', 'writeP99'] as const
+const ADDITIVE = [
+  'gets', 'hits', 'foundGets', 'failedGets', 'loads', 'loadErrors', 'peerErrors', 'cached', 'writes'
+] as const
+/** Each kind of call: its rate, and the percentiles of its duration. */
+const TIMED = [['gets', 'median', 'p99'], ['writes', 'writeMedian', 'writeP99']] as const
 const ROW = 2 * MAIN.length
 /**
  * Each number is a two-byte code: 0 = not known, 1 = zero; higher codes are logarithmic, with STEPS codes for each
@@ -58,15 +62,17 @@ export function sumOf (days: readonly Uint8Array[]): Rates[] {
   return sums.reverse()
 }
 
-/** Percentiles cannot be added, so the median of a sum is the mean weighted by gets, and p99 is the larger one. */
+/** Percentiles cannot be added, so the median of a sum is the mean weighted by calls, and p99 is the larger one. */
 function add (a: Rates | undefined, b: Rates): Rates {
   if (a === undefined) return b
-  const sum = { ...a, median: a.median ?? b.median, p99: a.p99 ?? b.p99 }
+  const sum = { ...a }
   for (const name of ADDITIVE) sum[name] += b[name]
-  if (a.median !== null && b.median !== null) {
-    sum.median = sum.gets === 0 ? 0 : (a.median * a.gets + b.median * b.gets) / sum.gets
+  for (const [calls, median, p99] of TIMED) {
+    sum[median] = a[median] === null || b[median] === null
+      ? a[median] ?? b[median]
+      : sum[calls] === 0 ? 0 : (a[median] * a[calls] + b[median] * b[calls]) / sum[calls]
+    sum[p99] = a[p99] === null || b[p99] === null ? a[p99] ?? b[p99] : Math.max(a[p99], b[p99])
   }
-  if (a.p99 !== null && b.p99 !== null) sum.p99 = Math.max(a.p99, b.p99)
   return sum
 }
 

@@ -177,6 +177,10 @@ export const isFigures = object([], {
   }),
   /** How long callers waited for what was not in the memory of the process. */
   waits,
+  /** How long writes took. Members of 1.0 report neither this nor `awaited`. */
+  writeWaits: optional(waits),
+  /** The peer ids of the members that writes are waiting for. */
+  awaited: optional(list(text)),
   groups: list(isGroup),
   /** Keys that callers ask for most, with gets a second. */
   hottest: list(object(['rate'], { group: text, key: text })),
@@ -185,7 +189,7 @@ export const isFigures = object([], {
   /** The same for the keys that it lacks. */
   missing: optional(list(optional(isMissing))),
   /** The oldest first. */
-  past: list(object(OF_PAST, { waits })),
+  past: list(object(OF_PAST, { waits, writeWaits: optional(waits) })),
   /** Present if the question asked for news. */
   news: optional(isNews)
 })

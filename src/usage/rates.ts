@@ -1,8 +1,8 @@
-// Computes gets, hits and loads per second, and how long callers waited, from the totals at two moments. Works for one
+// Computes gets, loads and writes per second, and how long callers waited, from the totals at two moments. Works for one
 // member, or for several together.
 
 import { Waits } from './waits.ts'
-import type { Figures, PastFigures } from './figures.ts'
+import type { Figures, PastFigures, WaitCounts } from './figures.ts'
 
 /** Rates per second, of all members together. */
 export interface Rates {
@@ -25,6 +25,11 @@ export interface Rates {
   median: number | null
   /** The 99th percentile of the same wait. */
   p99: number | null
+  /** Removals, sets and touches. */
+  writes: number
+  /** Their median duration in milliseconds, and its 99th percentile; null = nobody wrote. */
+  writeMedian: number | null
+  writeP99: number | null
 }
 
 /** Most groups that a member reports; those with the most gets, then bytes, come first. */
@@ -33,7 +38,8 @@ export const MAX_GROUPS = 100
 const ZERO = { gets: 0, hits: 0, foundGets: 0, failedGets: 0, loads: 0, misses: 0, loadErrors: 0, peerErrors: 0 }
 const NAMES = Object.keys(ZERO) as Array<keyof Totals>
 /** The rates of a time without gets. */
-export const NOTHING: Rates = { ...ZERO, cached: 0, median: null, p99: null }
+export const NOTHING: Rates =
+  { ...ZERO, cached: 0, median: null, p99: null, writes: 0, writeMedian: null, writeP99: null }
 
 type Totals = typeof ZERO
 
@@ -60,7 +66,9 @@ export function atMostGets (counted: number, gets: number): number {
 /** Adds up members' rates, each computed from the member's totals at two moments. */
 export class RateSum {
   readonly rates = { ...NOTHING }
+  /** Calls per second, by bucket. */
   readonly #waits: number[] = []
+  readonly #writeWaits: number[] = []
   isEmpty = true
 
   /** @param seconds - the time from `from` to `to` */
@@ -68,10 +76,8 @@ export class RateSum {
     this.isEmpty = false
     for (const name of NAMES) this.rates[name] += Math.max(0, to[name] - from[name]) / seconds
     this.rates.cached += to.cached
-    const before = new Map(from.waits)
-    for (const [bucket, count] of to.waits) {
-      this.#waits[bucket] = (this.#waits[bucket] ?? 0) + Math.max(0, count - (before.get(bucket) ?? 0)) / seconds
-    }
+    addRates(this.#waits, from.waits, to.waits, seconds)
+    addRates(this.#writeWaits, from.writeWaits ?? [], to.writeWaits ?? [], seconds)
   }
 
   done (): Rates {
@@ -80,21 +86,36 @@ export class RateSum {
       ...rates,
       failedGets: atMostGets(rates.failedGets, rates.gets),
       misses: atMostGets(rates.misses, rates.gets),
-      median: this.#within(0.5),
-      p99: this.#within(0.99)
+      median: percentileOf(this.#waits, 0.5, rates.hits),
+      p99: percentileOf(this.#waits, 0.99, rates.hits),
+      writes: sumOf(this.#writeWaits),
+      writeMedian: percentileOf(this.#writeWaits, 0.5),
+      writeP99: percentileOf(this.#writeWaits, 0.99)
     }
   }
+}
 
-  /** Milliseconds within which a share of the callers had their value. */
-  #within (part: number): number | null {
-    const all = this.#waits.reduce((sum, count) => sum + count, 0) + this.rates.hits
-    if (all === 0) return null
-    let left = part * all - this.rates.hits
-    if (left <= 0) return 0
-    for (const [bucket, count = 0] of this.#waits.entries()) {
-      left -= count
-      if (left <= 0) return Waits.timeOf(bucket)
-    }
-    return Waits.timeOf(this.#waits.length - 1)
+/** Adds the calls per second between two histograms to `rates`. */
+function addRates (rates: number[], from: WaitCounts, to: WaitCounts, seconds: number): void {
+  const before = new Map(from)
+  for (const [bucket, count] of to) {
+    rates[bucket] = (rates[bucket] ?? 0) + Math.max(0, count - (before.get(bucket) ?? 0)) / seconds
   }
+}
+
+function sumOf (rates: readonly number[]): number {
+  return rates.reduce((sum, rate) => sum + rate, 0)
+}
+
+/** Milliseconds within which a share of the calls ended. @param instant - calls that did not wait at all */
+function percentileOf (rates: readonly number[], share: number, instant = 0): number | null {
+  const all = sumOf(rates) + instant
+  if (all === 0) return null
+  let left = share * all - instant
+  if (left <= 0) return 0
+  for (const [bucket, count = 0] of rates.entries()) {
+    left -= count
+    if (left <= 0) return Waits.timeOf(bucket)
+  }
+  return Waits.timeOf(rates.length - 1)
 }

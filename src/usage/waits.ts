@@ -1,4 +1,4 @@
-// How long callers waited for values that were not in their process's memory: a histogram.
+// A histogram of how long callers waited: for values that were not in their process's memory, or for writes.
 
 /** Milliseconds that belong to the first bucket. Each bucket goes a quarter further than the one before. */
 const SHORTEST = 0.01

@@ -58,6 +58,24 @@ describe('the metrics', () => {
     })
   })
 
+  it('count and time each write once, however the writes are merged', async () => {
+    const { a } = await cluster.group({ load: undefined })
+    await Promise.all(cluster.keys(5, 'b').map(key => a.remove(key)))
+    await a.setMany([['k', 'v'], ['l', 'v']])
+    await a.touch('k')
+    await cluster.member('a').write(() => {}, { tags: ['t', 'u'] })
+    expect(await scrape('a')).to.include({ write_duration_seconds_count: 9 })
+    cluster.isolate('b')
+    await Promise.all([a.clear(), sleep(1_000).then(() => { cluster.heal() })])
+    expect((await scrape('a')).write_duration_seconds_sum).to.be.within(1, 5)
+    expect(await scrape('b')).to.include({ write_duration_seconds_count: 0 })
+  })
+
+  it('give rare internal requests one label', async () => {
+    const labels = Object.keys(await scrape('a')).filter(name => name.startsWith('rpc_errors_total'))
+    expect(labels).to.have.length(12).and.include('rpc_errors_total other')
+  })
+
   it('show the members, their shares of the keys, and what a leaving member has handed over', async () => {
     await (await cluster.group()).b.getMany(cluster.keys(20, 'b'))
     expect(await scrape('a')).to.include({ 'members alive': 2, connections: 1 }).and.property('ring_share').below(0.6)

@@ -117,6 +117,11 @@ export class Broadcaster {
     this.#takeover = new Takeover(ports, { ...parts, machine, peers, recover })
   }
 
+  /** See {@link Leader.findLatePeers}. */
+  findLatePeers (ms: number): string[] {
+    return this.#leader.findLatePeers(ms)
+  }
+
   /** Resolves when the broadcasts have ended that this member has been asked to lead so far. */
   untilLed (): Promise<unknown> {
     return Promise.all(this.#leader.outcomes)

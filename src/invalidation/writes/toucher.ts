@@ -81,7 +81,7 @@ export class Toucher {
     this.#open.add(subject, wanted)
     try {
       await backlog.ask(() =>
-        calls.run(group, caller => (working = completer.afterSearch(() => work(caller))), { signal }))
+        calls.run(group, caller => (working = completer.afterSearch(() => work(caller))), { signal, key }))
       return touched
     } finally {
       // the work may outlast its call

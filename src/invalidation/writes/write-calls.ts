@@ -4,6 +4,7 @@
 import { NotStartedError } from '@libp2p/interface'
 import { COST, CallBudget } from '../../base/call-budget.ts'
 import { InvalidationIncompleteError, messageOf, notStarted } from '../../base/errors.ts'
+import { Waits } from '../../usage/index.ts'
 import { abortReason, onAbortOf } from '../../util/abort-signal.ts'
 import { inNextRound, type Timer } from '../../util/clock.ts'
 import { INVALIDATION_TIMEOUT } from '../../util/time-windows.ts'
@@ -40,6 +41,17 @@ interface WriteCallOptions {
   readonly setAt?: number
   /** What the call counts in the {@link CallBudget}. @default that of a request */
   readonly cost?: number
+  /** How many writes of the application the call stands for; read when it ends. @default 1 */
+  readonly writes?: number
+  /** For a set or a touch: the key whose owner it waits for. */
+  readonly key?: string
+}
+
+interface PendingWrite {
+  readonly group: string
+  readonly key: string | undefined
+  /** Ends its call. */
+  readonly end: (err: Error) => void
 }
 
 export function isAwaited (callers: readonly Caller[], now: number): boolean {
@@ -53,11 +65,13 @@ export class WriteCalls {
   overdue = 0
   /** How many writes were completed without any other member. Whoever reports them resets the count. */
   unheard = 0
+  /** How long the writes took until they were complete, had failed or were aborted. */
+  readonly durations = new Waits()
   readonly budget: CallBudget
   readonly #ports: Ports
   readonly #early: EarlyWrites
-  /** The writes in progress, each with the function that ends its call. */
-  readonly #pending = new Map<Promise<void>, (err: Error) => void>()
+  /** The writes in progress. */
+  readonly #pending = new Map<Promise<void>, PendingWrite>()
   #reportedAt = -Infinity
   /** The set that was stored last. */
   #lastStored = { setAt: Infinity }
@@ -81,16 +95,24 @@ export class WriteCalls {
     return this.#pending.size === 0
   }
 
+  /** The owners that sets or touches wait for, and that have been silent for `ms` milliseconds. */
+  findSilentOwners (ms: number): string[] {
+    const { view, network } = this.#ports
+    const silent = view.peers().filter(id => network.peer(id).silence.duration >= ms)
+    return silent.filter(id =>
+      this.#pending.values().some(({ group, key }) => key !== undefined && view.ringOf(group).owner(key) === id))
+  }
+
   /** Rejects the calls in progress, because a node without members would take them for complete. */
   stop (): void {
     const problem = 'the node was stopped while a removal was in progress'
-    for (const end of this.#pending.values()) end(new NotStartedError(problem))
+    for (const { end } of this.#pending.values()) end(new NotStartedError(problem))
     this.#pending.clear()
   }
 
   /** Runs a write whose call has resolved already. */
   inBackground (group: string, work: (caller: Caller) => Promise<void>): void {
-    this.run(group, work, { maxWait: Infinity }).catch(this.#report)
+    this.run(group, work, { maxWait: Infinity, writes: 0 }).catch(this.#report)
   }
 
   /**
@@ -101,11 +123,16 @@ export class WriteCalls {
     const { signal, setAt, maxWait = this.#ports.maxWriteWait ?? Infinity } = options
     const { view, clock } = this.#ports
     if (!view.isOpen) return Promise.reject(notStarted())
+    const calledAt = setAt ?? clock.now()
     const wasInReach = this.#reachesOwner()
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     let onFailure: ((err: Error) => void) | undefined = reject
     let { cost = COST.request } = options
     const end = (err?: Error): void => {
+      if (onFailure !== undefined) {
+        const ms = clock.now() - calledAt
+        for (let left = options.writes ?? 1; left > 0; left--) this.durations.add(ms, 1)
+      }
       this.budget.bytes -= cost
       cost = 0
       stopListening()
@@ -149,7 +176,7 @@ export class WriteCalls {
       fail(err)
       this.#pending.delete(ended)
     })
-    this.#pending.set(ended, end)
+    this.#pending.set(ended, { group, key: options.key, end })
     this.budget.bytes += cost
     if (signal?.aborted === true) end(abortReason(signal))
     return promise

@@ -70,6 +70,26 @@ describe('the live page', () => {
     expect(reasons()).to.equal('invoices runs uncached inside an async context: 1 call so far')
   })
 
+  for (const write of ['clear', 'set', 'touch'] as const) {
+    it(`shows the rate and duration of writes, and names the member that a ${write} waits for`, async () => {
+      const cluster = await startCluster(['a', 'b', 'c'])
+      const { b } = await cluster.group({ load: undefined })
+      const key = cluster.key('c')
+      await open(cluster.member('a'))
+      const awaited = (): string[] => page.look.members
+        .flatMap(({ name, findings }) => findings.some(({ text }) => text === 'writes are waiting for it') ? name : [])
+      await b.set(key, 'v')
+      cluster.isolate('c')
+      const writing = write === 'set' ? b.set(key, 'w') : write === 'touch' ? b.touch(key) : b.clear()
+      await sleep(2_800)
+      expect(awaited()).to.deep.equal(['c'])
+      cluster.heal()
+      await writing
+      await eventually(() => Number(page.look.whole.rates.writeP99) > 2_000 && awaited().length === 0)
+      expect(page.look.whole.rates.writes).to.be.above(0)
+    })
+  }
+
   it('says that a member lacks its quorum', async () => {
     await open((await startCluster(['a'], { quorum: 2 })).member('a'))
     await eventually(() => reasons() !== '')

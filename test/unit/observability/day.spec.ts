@@ -15,7 +15,10 @@ const busy = {
   peerErrors: 0.02,
   cached: 5_000_000_000,
   median: 0,
-  p99: 31
+  p99: 31,
+  writes: 40,
+  writeMedian: 5,
+  writeP99: 900
 }
 
 describe("the history of a cluster's last day", () => {

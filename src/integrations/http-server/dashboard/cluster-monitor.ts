@@ -192,6 +192,7 @@ export class ClusterMonitor {
       ...known.filter(view => isPresent(view) || (!names.has(view.name) && !dismissed.has(view.peerId))),
       ...missing.filter(({ id }) => !known.some(({ peerId }) => peerId === id)).map(unseenMember)
     ]
+    const awaited = new Set(this.#answered().flatMap(({ figures }) => figures.awaited ?? []))
     const members = views.map(view => {
       const poller = this.#pollers.get(view.peerId)
       return {
@@ -199,6 +200,7 @@ export class ClusterMonitor {
         view,
         poller,
         isMissing: missing.some(({ id }) => id === view.peerId),
+        isAwaited: awaited.has(view.peerId),
         silentFor: now - (poller?.answeredAt ?? now),
         measured: poller?.measurements(view.self)
       }

@@ -49,6 +49,8 @@ export interface MemberFacts extends Pick<Member, 'state' | 'enabled' | 'weight'
   since: number
   /** Milliseconds since the member last reported its figures. */
   silentFor: number
+  /** Some member reports that a write is waiting for this one. */
+  isAwaited?: boolean
   /** Undefined until the member has reported figures. */
   measured: MemberMeasurements | undefined
 }
@@ -152,6 +154,8 @@ export function memberFindings (members: readonly MemberFacts[]): (member: Membe
     if (silentFor > SILENT_AFTER) yield isClient ? note(silence) : warning(silence, HELP.silent)
     // only a note: the member still answers here, and one lost probe is harmless
     else if (state === 'suspect') yield note('did not answer another member in time')
+    // only a note: if the wait lasts, the member's silence is a warning
+    if (member.isAwaited === true) yield note('writes are waiting for it')
     if (enabled === false) yield note('has caching turned off')
     if (pendingWeight !== undefined) yield note('waits for its keys, for up to a minute')
     if (since < SETTLED_AFTER) return

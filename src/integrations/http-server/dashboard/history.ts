@@ -96,7 +96,8 @@ export function ratesOf (members: readonly FiguresPair[]): Rates {
 }
 
 function totalsOf (figures: Figures): Parameters<RateSum['add']>[1] {
-  return { ...totalOf(figures), waits: figures.waits, cached: figures.process.cached }
+  const { waits, writeWaits, process: { cached } } = figures
+  return { ...totalOf(figures), waits, writeWaits, cached }
 }
 
 export function columnsOf (samples: readonly RateSample[]): HistoryColumns {

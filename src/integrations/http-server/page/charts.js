@@ -53,6 +53,21 @@ const KINDS = [
     ]
   },
   {
+    title: 'Writes',
+    unit: 'per second',
+    format: compact,
+    lines: [line('writes', 'blue')]
+  },
+  {
+    title: 'Write latency',
+    unit: 'p99',
+    format: latency,
+    lines: [
+      line('writeP99', 'violet', 'p99'),
+      line('writeMedian', 'blue', 'median')
+    ]
+  },
+  {
     title: 'Errors',
     unit: 'failed gets per second',
     format: compact,
