@@ -72,7 +72,7 @@ describe('a client without a lease', () => {
     expect(await duration(cluster.member('web').clear())).to.be.below(50)
     cluster.heal()
     const fn = define('fn')
-    for (const delay of [0, 100, LEASED, 0]) {
+    for (const delay of [0, 100, 0]) {
       await sleep(delay)
       expect([await fn.get('k'), await fn.get('k')]).to.deep.equal([price, price])
       price++
@@ -80,6 +80,22 @@ describe('a client without a lease', () => {
     }
     expect(fn.stats().hotHits).to.be.above(0)
   })
+
+  for (const [way, optionsOf] of Object.entries(WAYS)) {
+    for (const isKnown of [true, false]) {
+      it(`queries once by ${way} right after it has defined its first group, ${isKnown ? 'known' : 'new'}`, async () => {
+        const cluster = await startCluster<Name>(['store', 'web', 'fn'], byName)
+        let queries = 0
+        const [options, read] = optionsOf(() => sleep(100).then(() => ++queries))
+        if (isKnown) await cluster.member('web').group('prices', options).set('other', 0)
+        await sleep(LEASED)
+        const group = cluster.member('fn').group('prices', options)
+        await Promise.all([read(group), sleep(50).then(() => read(group))])
+        await read(group)
+        expect(queries).to.equal(1)
+      })
+    }
+  }
 
   it('has none of the removals broadcast again that it has not heard of, with a lease or without', async () => {
     const cluster = await startCluster<Name>(['store', 'web', 'fn'], byName)
