@@ -84,6 +84,7 @@ describe('the cache of responses in the manual', () => {
 
   it('waits for no lost machine', async () => {
     const { cluster, errors, a } = await setUp('responses')
+    await Promise.all(KEYS.map(key => a.get(`earlier ${key}`)))
     cluster.isolate('c')
     for (const call of ['get', 'set', 'delete'] as const) {
       expect(await duration(Promise.all(KEYS.map(key => a[call](key, 'page')))), call).to.be.below(300)
