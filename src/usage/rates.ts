@@ -1,5 +1,5 @@
-// Computes gets, loads and writes per second, and how long callers waited, from the totals at two moments. Works for one
-// member, or for several together.
+// Computes gets, loads and writes per second, and how long callers waited, from the totals at two moments. Works for
+// one member, or for several together.
 
 import { Waits } from './waits.ts'
 import type { Figures, PastFigures, WaitCounts } from './figures.ts'

@@ -83,7 +83,7 @@ describe('a client without a lease', () => {
 
   for (const [way, optionsOf] of Object.entries(WAYS)) {
     for (const isKnown of [true, false]) {
-      it(`queries once by ${way} right after it has defined its first group, ${isKnown ? 'known' : 'new'}`, async () => {
+      it(`queries once by ${way} right after defining its first group, ${isKnown ? 'known' : 'new'}`, async () => {
         const cluster = await startCluster<Name>(['store', 'web', 'fn'], byName)
         let queries = 0
         const [options, read] = optionsOf(() => sleep(100).then(() => ++queries))

@@ -21,7 +21,8 @@ app.get('/login', (request, response) => response.send(request.session.user = 'a
 app.get('/logout', (request, response) => request.session.destroy(err => response.send(err?.name ?? 'done')))
 app.get('/left', async (request, response) => response.json(await cache.group('sessions').getEntry(request.sessionID)))
 app.get('/change', (request, response) => response.send(request.session.cart = 'tea'))
-process.on('message', ms => process.send('busy', () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)))
+const block = ms => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
+process.on('message', ms => process.send('busy', () => block(ms)))
 await cache.ready({ members: 3 })
 const server = app.listen(0, '127.0.0.1', () => process.send(server.address().port))
 process.on('disconnect', () => process.exit())`
