@@ -83,6 +83,7 @@ describe('the live page', () => {
       const writing = write === 'set' ? b.set(key, 'w') : write === 'touch' ? b.touch(key) : b.clear()
       await sleep(2_800)
       expect(awaited()).to.deep.equal(['c'])
+      expect(page.look.whole.verdict.story).to.include('Writes are waiting for c.')
       cluster.heal()
       await writing
       await eventually(() => Number(page.look.whole.rates.writeP99) > 2_000 && awaited().length === 0)

@@ -134,6 +134,7 @@ export const warning = (text: string, help: Help, level: Finding['level'] = 'war
   ...help
 })
 const note = (text: string): Finding => ({ level: 'note', text })
+export const AWAITED = note('writes are waiting for it')
 
 /** Returns a function that lists a member's findings, the worst first. It compares the member with all of `members`. */
 export function memberFindings (members: readonly MemberFacts[]): (member: MemberFacts) => Finding[] {
@@ -155,7 +156,7 @@ export function memberFindings (members: readonly MemberFacts[]): (member: Membe
     // only a note: the member still answers here, and one lost probe is harmless
     else if (state === 'suspect') yield note('did not answer another member in time')
     // only a note: if the wait lasts, the member's silence is a warning
-    if (member.isAwaited === true) yield note('writes are waiting for it')
+    if (member.isAwaited === true) yield AWAITED
     if (enabled === false) yield note('has caching turned off')
     if (pendingWeight !== undefined) yield note('waits for its keys, for up to a minute')
     if (since < SETTLED_AFTER) return

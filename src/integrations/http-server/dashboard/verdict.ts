@@ -3,7 +3,7 @@
 import { isPresent } from '../../../base/presence.ts'
 import { count, percent, plural } from '../page/format.js'
 import { groupBy } from './aggregate.ts'
-import { HELP, warning, worstFirst, type Finding, type GroupTotal, type Help } from './health.ts'
+import { AWAITED, HELP, warning, worstFirst, type Finding, type GroupTotal, type Help } from './health.ts'
 import type { Member } from '../../../base/types/group.ts'
 
 export interface ClusterFacts {
@@ -80,12 +80,14 @@ export function verdictOf (facts: ClusterFacts, previous?: Verdict): Verdict {
   const level = (shown[0]?.level ?? 'well') as Verdict['level']
   const reasons = shown.map(({ text }) => text)
   if (found.length > MAX_REASONS) reasons.push(`and ${found.length - MAX_REASONS} more`)
+  const awaited = present.filter(({ findings }) => findings.includes(AWAITED)).map(({ displayName }) => displayName)
+  const writes = awaited.length === 0 ? '' : ` Writes are waiting for ${listed(awaited, MAX_NAMED.members)}.`
   return {
     level,
     title: TITLES[level],
     reasons,
     help: shown.map(({ advice, manual = '' }) => advice === undefined ? null : { advice, manual }),
-    story: `${size}${off === 0 ? '' : `, ${off} with caching turned off`}. ${activityOf(rates)}`
+    story: `${size}${off === 0 ? '' : `, ${off} with caching turned off`}. ${activityOf(rates)}${writes}`
   }
 }
 
