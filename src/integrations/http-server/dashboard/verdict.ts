@@ -80,7 +80,7 @@ export function verdictOf (facts: ClusterFacts, previous?: Verdict): Verdict {
   const level = (shown[0]?.level ?? 'well') as Verdict['level']
   const reasons = shown.map(({ text }) => text)
   if (found.length > MAX_REASONS) reasons.push(`and ${found.length - MAX_REASONS} more`)
-  const awaited = present.filter(({ findings }) => findings.includes(AWAITED)).map(({ displayName }) => displayName)
+  const awaited = present.filter(({ findings }) => findings.includes(AWAITED)).flatMap(each => each.displayName ?? [])
   const writes = awaited.length === 0 ? '' : ` Writes are waiting for ${listed(awaited, MAX_NAMED.members)}.`
   return {
     level,
