@@ -33,7 +33,8 @@ async function replay (run: Run, program: Program): Promise<void> {
 
 async function runMany (run: Run, name: keyof typeof SEARCHES): Promise<void> {
   const from = Number(values.from)
-  const count = Number(values.count ?? (name === 'seeds' ? 500 : { short: SHORT, blocks: BLOCKS, races: RACES }[name].all.length))
+  const enumerations = { short: SHORT, blocks: BLOCKS, races: RACES }
+  const count = Number(values.count ?? (name === 'seeds' ? 500 : enumerations[name].all.length))
   let [done, failed] = [0, 0]
   for (; done < count && failed < Number(values.failures); done++) {
     const failure = await SEARCHES[name](run, from + done)

@@ -1,6 +1,7 @@
 // Keeps a line open from this member's thread to each owner to which it has a stream. Every broadcast passes through an
 // owner, so no line leads to a client-only member.
 
+import { LeakyCount } from '../../util/leaky-count.ts'
 import { HANDSHAKE_TIMEOUT, TICK } from '../../util/patience.ts'
 import { Timers } from '../../util/timers.ts'
 import { OPEN_LINE } from '../messages/mail.ts'
@@ -12,10 +13,14 @@ import type { Order } from './thread.ts'
 /** The delays between two attempts, which double. A proxy may refuse every line. */
 const REDIAL = { first: TICK, max: 2 * HANDSHAKE_TIMEOUT }
 
+/** A line that brings more bytes is closed. This member may have to keep them for a while, and they have no quota. */
+const MAX_BYTES = { burst: 32 * 1024 * 1024, perSecond: 1024 * 1024 }
+
 /** The receiving end of a line. */
 export interface InboundLine {
   readonly peer: string
   readonly openedAt: number
+  readonly bytes: LeakyCount
   isClosed: boolean
 }
 
@@ -31,6 +36,7 @@ export class LineOpener {
   readonly #delays = new Map<string, number>()
   readonly #timers: Timers
   #count = 0
+  #isDisabled = false
 
   /** @param send - starts the thread if necessary, and sends it an order */
   constructor (context: MailboxContext, transport: LineTransport, send: (order: Order) => void) {
@@ -44,7 +50,7 @@ export class LineOpener {
   updateLines (): void {
     const { view, network, lacksLease } = this.#context
     // nobody waits for a client without a lease
-    const isAwaited = view.isOpen && !(view.isClient(view.self) && lacksLease(view.self))
+    const isAwaited = this.#mayOpen && !(view.isClient(view.self) && lacksLease(view.self))
     for (const [line, { peer }] of this.lines) {
       if (network.known(peer)?.isAsked !== true) this.#send({ kind: 'close', line })
     }
@@ -55,21 +61,33 @@ export class LineOpener {
     }
   }
 
+  get #mayOpen (): boolean {
+    return this.#context.view.isOpen && !this.#isDisabled
+  }
+
   async #openLine (peer: Peer): Promise<void> {
-    const { view, clock, log } = this.#context
+    const { clock, log } = this.#context
     const address = this.#transport.addressOf(peer.peerId)
     if (address === undefined) return
     const secrets = this.#transport.newSecrets()
     this.#dialled.add(peer.id)
     try {
       if (!await peer.call(OPEN_LINE, secrets)) throw new Error('it accepts none')
-      if (!view.isOpen) return
-      this.#send({ kind: 'open', line: ++this.#count, address, secrets })
-      this.lines.set(this.#count, { peer: peer.id, openedAt: clock.now(), isClosed: false })
+      if (!this.#mayOpen) return
+      const bytes = new LeakyCount(MAX_BYTES.perSecond)
+      this.lines.set(++this.#count, { peer: peer.id, openedAt: clock.now(), bytes, isClosed: false })
+      this.#send({ kind: 'open', line: this.#count, address, secrets })
     } catch (err) {
       log('no line was opened to %s - %e', peer.id, err)
-      if (view.isOpen) this.#redialLater(peer.id)
+      if (this.#mayOpen) this.#redialLater(peer.id)
     }
+  }
+
+  countLetter (line: number, bytes: number): void {
+    const now = this.#context.clock.now()
+    const count = this.lines.get(line)?.bytes
+    count?.add(bytes, now)
+    if (count !== undefined && count.left(now) > MAX_BYTES.burst) this.#send({ kind: 'close', line })
   }
 
   onLineClosed (number: number): void {
@@ -87,6 +105,11 @@ export class LineOpener {
       this.#dialled.delete(id)
       this.updateLines()
     })
+  }
+
+  /** Call this if no thread can run. */
+  disable (): void {
+    this.#isDisabled = true
   }
 
   /** Call this when the thread has ended. */

@@ -1,7 +1,9 @@
 // The threads and the connections of mailboxes. A line is a TLS connection from a member's thread to an owner's libp2p
 // port. Its pre-shared key has travelled on the encrypted request stream, and no certificate is trusted.
 
+import { randomBytes } from 'node:crypto'
 import { systemClock } from '../../util/clock.ts'
+import { MAX_MEMBERS } from '../../util/constants.ts'
 import { outside } from '../../util/outside.ts'
 import { HANDSHAKE_TIMEOUT } from '../../util/patience.ts'
 import { readSystemFile } from '../../util/system-file.ts'
@@ -86,8 +88,7 @@ export class TlsLines implements LineTransport {
   }
 
   newSecrets (): LineSecrets {
-    const random = (bytes: number): string => crypto.getRandomValues(Buffer.alloc(bytes)).toString('hex')
-    return { token: random(TOKEN_BYTES), key: random(KEY_BYTES) }
+    return { token: randomBytes(TOKEN_BYTES).toString('hex'), key: randomBytes(KEY_BYTES).toString('hex') }
   }
 
   addressOf (peer: PeerId): LineAddress | undefined {
@@ -99,12 +100,13 @@ export class TlsLines implements LineTransport {
 
   expectLine ({ token, key: hex }: LineSecrets, onLine: (socket: LineSocket) => void): boolean {
     const key = Buffer.from(hex, 'hex')
-    if (!HAS_PRE_SHARED_KEYS || key.length !== KEY_BYTES || !this.#listener.expect(token)) return false
+    const mayExpect = HAS_PRE_SHARED_KEYS && key.length === KEY_BYTES && this.#expected.size < MAX_MEMBERS
+    if (!mayExpect || !this.#listener.expect(token)) return false
     this.#expected.set(token, { key, onLine })
     this.#timers.after(HANDSHAKE_TIMEOUT, () => {
       this.#listener.forget(token)
       this.#expected.delete(token)
-    })
+    }, token)
     return true
   }
 
@@ -121,6 +123,7 @@ export class TlsLines implements LineTransport {
       const expected = this.#expected.get(token)
       // each error is followed by 'close'
       socket.on('error', () => {})
+      this.#timers.cancel(token)
       if (this.#expected.delete(token)) expected?.onLine(socket)
       else socket.destroy()
     }).on('tlsClientError', (_err, socket) => socket.destroy())

@@ -30,8 +30,6 @@ export class Mailbox {
   readonly #handlers = new Map<number, LetterHandler<Buffer>>()
   readonly #timers: Timers
   #running: { readonly thread: Thread, readonly counters: Counters } | undefined = undefined
-  /** Why no thread is started any more. */
-  #failure: Error | undefined = undefined
   /** How many of {@link Counters.posted} this thread has taken. */
   #taken = 0
   #isApplying = false
@@ -63,7 +61,9 @@ export class Mailbox {
   /** Applies the letters that may have a receipt. Later letters are of writes that are concurrent with the caller. */
   empty (): void {
     const running = this.#running
-    if (running === undefined) return
+    // Atomics.load would add a tenth to the cost of a hit. The thread has raised the counter before its receipt, which
+    // this caller can follow only through a system call or an atomic operation, so a plain read sees that too
+    if (running === undefined || running.counters.posted[0] === this.#taken) return
     for (let left = Atomics.load(running.counters.posted, 0) - this.#taken | 0; left > 0 && !this.#isApplying; left--) {
       const delivered = running.thread.receive()
       if (delivered !== undefined) this.#apply(delivered)
@@ -91,7 +91,7 @@ export class Mailbox {
 
   /** Brings the lines and the status up to date, once for all changes of this tick. */
   readonly update = oncePerTick(() => {
-    if (this.#failure === undefined) this.#opener?.updateLines()
+    this.#opener?.updateLines()
     if (this.#running !== undefined) this.#publishStatus()
   })
 
@@ -118,6 +118,7 @@ export class Mailbox {
     Atomics.sub(this.#running.counters.bytes, 0, bytes)
     const line = this.#opener?.lines.get(number)
     if (line === undefined || letter === undefined) return this.#opener?.onLineClosed(number)
+    this.#opener?.countLetter(number, bytes)
     const frame = Buffer.from(letter.buffer, letter.byteOffset, letter.length)
     // a listener of the application may call the cache, and must not begin the next letter
     this.#isApplying = true
@@ -147,18 +148,16 @@ export class Mailbox {
     this.#published = { peers, hasGroups: groups.length > 0 }
   }
 
-  /** @throws if no thread can run */
   #sendOrder (order: Order): void {
-    if (this.#running === undefined && this.#failure === undefined) this.#startThread()
-    if (this.#failure !== undefined) throw this.#failure
+    if (this.#running === undefined) this.#startThread()
     this.#running?.thread.send(order)
   }
 
   #startThread (): void {
     const onError = (cause: unknown): void => {
       this.#context.log('writes will wait for this process, whose mailbox has no thread - %e', cause)
-      this.#failure = new Error('the mailbox has no thread', { cause })
       this.stop()
+      this.#opener?.disable()
     }
     try {
       const shared = new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT)
