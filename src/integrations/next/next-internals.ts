@@ -37,8 +37,10 @@ export function findNext (serverDistDir: string): void {
 export function shareLifetime (key: string, control: CacheControl): void {
   const table = next?.SharedCacheControls?.cacheControls
   table?.set(key, control)
-  // some versions look the page up by its route
-  table?.set(key.replace(/(?:\/index)?\/?$/, '') || '/', control)
+  // some versions look the page up by its route, which has no final slash and no last segment `index`
+  const segments = key.split('/')
+  for (const last of ['', 'index']) if (segments.length > 1 && segments.at(-1) === last) segments.pop()
+  table?.set(segments.join('/') || '/', control)
 }
 
 /** Whether Next.js says that it will cache what it makes from the data that it reads now. */
