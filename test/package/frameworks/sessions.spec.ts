@@ -23,6 +23,8 @@ app.get('/left', async (request, response) => response.json(await cache.group('s
 app.get('/change', (request, response) => response.send(request.session.cart = 'tea'))
 const block = ms => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
 process.on('message', ms => process.send('busy', () => block(ms)))
+app.get('/brief', (request, response) => response.send(String(request.session.cookie.maxAge = 3_000)))
+app.get('/save', (request, response) => request.session.save(err => response.send(err?.name ?? 'done')))
 await cache.ready({ members: 3 })
 const server = app.listen(0, '127.0.0.1', () => process.send(server.address().port))
 process.on('disconnect', () => process.exit())`
@@ -74,6 +76,14 @@ describe('the store for express-session in the manual', function () {
     await once(busy, 'message')
     await visitAll('change')
     expect(await visitAll('page')).to.deep.equal(Array(30).fill('ada'))
+  })
+
+  it('keeps an active visitor whose session is saved after more than `maxAge`', async () => {
+    const visit = await newVisitor()
+    await visit(0, 'login')
+    const end = Number(await visit(0, 'brief')) + Date.now() + 500
+    for (let i = 0; Date.now() < end; i++) await visit(i, 'page')
+    expect([await visit(1, 'save'), await visit(2, 'page')]).to.deep.equal(['done', 'ada'])
   })
 
   it('extends a session with each request', async () => {
