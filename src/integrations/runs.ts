@@ -5,7 +5,8 @@
 //                                       ├► the same, but its owner has stalled: the turn hands the entry to the waiters
 //                                       ├► the run fails: the turn ends, and the waiters run the function
 //                                       └► nothing is stored for another reason: after the wait, the turn leaves a
-//                                          marker, and nobody waits for this entry again until it is stored
+//                                          marker, and nobody waits for this entry again until it is stored. If a get
+//                                          need not lead to a run, the first such turn passes to a waiter instead
 //
 // Unlike a claim, a turn does not wait for a frozen owner or holder: it moves on after the `hedge` of its group.
 
@@ -28,8 +29,9 @@ const MAX_REMEMBERED = 10_000
 const STORED = 'stored'
 const FAILED = false
 const OVERDUE = true
+const UNUSED = 'unused'
 
-type TurnOutcome<E> = E | typeof STORED | typeof FAILED | typeof OVERDUE
+type TurnOutcome<E> = E | typeof STORED | typeof FAILED | typeof OVERDUE | typeof UNUSED
 
 /** How to wait for an entry. */
 export interface Pace {
@@ -42,11 +44,15 @@ export interface Pace {
    * and the run may be the caller's own.
    */
   readonly waitsHere?: boolean | undefined
+  /** The framework also gets entries whose functions it will not run, so one turn without an entry proves nothing. */
+  readonly mayOnlyRead?: boolean | undefined
 }
 
 interface HeldTurn {
   readonly claim: Claim<unknown>
-  readonly timer: Timer
+  timer: Timer
+  /** Starts the wait again, once, for a get that may begin the run that the first one has not. */
+  extend?: (() => void) | undefined
   /** A member had stalled when the turn was taken. */
   readonly wasHedged: boolean
   readonly ended: PromiseWithResolvers<void>
@@ -96,6 +102,7 @@ export class Runs {
     }
     const entry = await this.#waits.get(name) as E | undefined
     const held = this.#held.get(name)
+    held?.extend?.()
     if (entry !== undefined || held === undefined || pace.waitsHere !== true) return entry
     await held.ended.promise
     return read()
@@ -109,11 +116,23 @@ export class Runs {
    * @param time - milliseconds after which another caller may try
    */
   async mayRenew (name: string, version: number, pace: Pace, time = this.waitOf(name, pace)): Promise<boolean> {
+    return this.#isFirst(name, version, time, async () => {
+      const turn = this.#held.has(name) ? undefined : await this.#turnWithin(name, this.#hedge)
+      if (turn !== undefined && 'release' in turn) this.#hold(name, turn, pace, () => { this.passOn(name) })
+    })
+  }
+
+  /** As {@link mayRenew}, for an entry that may well be fresh. The caller gets no turn, since it may run nothing. */
+  mayCheck (name: string, version: number, pace: Pace): Promise<boolean> {
+    return this.#isFirst(name, version, this.waitOf(name, pace))
+  }
+
+  /** @param onFirst - runs before the other callers go on */
+  async #isFirst (name: string, version: number, time: number, onFirst?: () => Promise<void>): Promise<boolean> {
     const marker = await this.#turnWithin(`renewal ${version} ${name}`, time)
     if (marker === undefined || 'value' in marker) return false
     try {
-      const turn = this.#held.has(name) ? undefined : await this.#turnWithin(name, this.#hedge)
-      if (turn !== undefined && 'release' in turn) this.#hold(name, turn, pace, () => { this.passOn(name) })
+      await onFirst?.()
     } finally {
       settle(marker, true, time)
     }
@@ -160,7 +179,9 @@ export class Runs {
   }
 
   async #wait<E extends object> (name: string, read: () => Promise<E | undefined>, pace: Pace): Promise<E | undefined> {
-    const deadline = systemClock.now() + this.waitOf(name, pace)
+    let isFirstTurn = pace.mayOnlyRead === true
+    // the holder's own timer has to end an unused turn first
+    let deadline = systemClock.now() + this.waitOf(name, pace) + (isFirstTurn ? this.#hedge : 0)
     const hedged = this.#turns.steps?.hedgedGets?.()
     for (;;) {
       const left = Math.max(deadline - systemClock.now(), this.#hedge)
@@ -173,11 +194,17 @@ export class Runs {
           throw err
         })
         if (entry !== undefined) settle(turn, STORED)
+        else if (isFirstTurn) this.#holdFirst(name, turn, pace, wasHedged)
         else this.#hold(name, turn, pace, () => { this.#giveUp(name) }, wasHedged)
         return entry
       }
       const outcome = turn.value as TurnOutcome<E>
       if (typeof outcome === 'object') return outcome
+      if (outcome === UNUSED && isFirstTurn) {
+        isFirstTurn = false
+        deadline = systemClock.now() + this.waitOf(name, pace)
+        continue
+      }
       if (outcome === OVERDUE) this.#overdue.set(name, true)
       const entry = await read()
       // an entry that was stored may have been removed since
@@ -198,10 +225,22 @@ export class Runs {
     })
   }
 
-  #hold (name: string, claim: Claim<unknown>, pace: Pace, onOverdue: () => void, wasHedged = false): void {
+  #hold (name: string, claim: Claim<unknown>, pace: Pace, onOverdue: () => void, wasHedged = false): HeldTurn {
     this.passOn(name)
     const timer = systemClock.setTimeout(onOverdue, this.waitOf(name, pace))
-    this.#held.set(name, { claim, timer, wasHedged, ended: Promise.withResolvers() })
+    const held = { claim, timer, wasHedged, ended: Promise.withResolvers<void>() }
+    this.#held.set(name, held)
+    return held
+  }
+
+  #holdFirst (name: string, claim: Claim<unknown>, pace: Pace, wasHedged: boolean): void {
+    const onUnused = (): void => { end(this.#take(name), UNUSED) }
+    const held = this.#hold(name, claim, pace, onUnused, wasHedged)
+    held.extend = () => {
+      held.extend = undefined
+      systemClock.clearTimeout(held.timer)
+      held.timer = systemClock.setTimeout(onUnused, this.waitOf(name, pace))
+    }
   }
 
   #giveUp (name: string): void {

@@ -1,12 +1,19 @@
 // The entries of Nitro's cached functions and handlers: what tells them from other items, and when they are stale.
+//
+// Only Nitro knows the options of a function. An entry may show them, and otherwise an earlier one of the same function
+// may have. Without either, the driver assumes nothing: one process at a time lets Nitro judge the entry.
 
 const SECOND = 1_000
+/** The most milliseconds that usually pass between a read and the moment from which Nitro counts `expires`. */
+const READ_DELAY = 100
 
 /** The fields that the driver reads. Times are milliseconds since 1970. */
 export interface NitroEntry {
   /** When its function ended. Nitro compares its age with `maxAge`. */
   readonly mtime: number
-  /** When its function began, plus the `maxAge` of the options. */
+  /** A digest of the function and its options. */
+  readonly integrity: unknown
+  /** When its function began, plus the `maxAge` of the options. Absent if Nitro had no entry that it could serve. */
   readonly expires?: unknown
   /** Seconds, from `getMaxAge` in Nitro 3. */
   readonly maxAge?: unknown
@@ -15,18 +22,38 @@ export interface NitroEntry {
   readonly stale?: unknown
 }
 
-/** An entry as the group has it. */
+/** What an entry shows of the options of its function. */
+export interface Policy {
+  readonly integrity: unknown
+  /** Milliseconds. */
+  readonly maxAge: number
+  /** Nitro serves no stale entry: the function has no `swr`, or a `staleMaxAge` of 0. */
+  readonly isNeverStale: boolean
+}
+
+/** An entry as the group has it. Times are milliseconds since 1970. */
 export interface StoredEntry {
   readonly text: string
   /** Milliseconds that its function took. */
   readonly took?: number | undefined
-  /** When Nitro read the key before it ran the function, in milliseconds since 1970. */
+  /** When Nitro read the key before it ran the function. */
   readonly readAt?: number | undefined
-  /** When Nitro begins to renew it, in milliseconds since 1970. */
+  /** When Nitro begins to renew it, or with `isUncertain`, when it may begin. */
   readonly staleAt?: number | undefined
-  /** Nitro does not serve it while it renews it: it has no `swr`, or a `staleMaxAge` of 0. */
+  /** The options of its function were unknown. */
+  readonly isUncertain?: boolean | undefined
+  /** See {@link Policy}. */
   readonly isNeverStale?: boolean | undefined
+  /** Passes the options on to the processes that read the entry. */
+  readonly policy?: Policy | undefined
+  /** When its ttl ends. */
+  readonly endsAt?: number | undefined
+  /** When `expire()` was called. */
+  readonly expiredAt?: number | undefined
 }
+
+/** Nitro began a run at one of the reads from `firstAt` to `lastAt`. The others ran nothing, or joined that run. */
+export interface ReadTimes { readonly firstAt: number, readonly lastAt: number }
 
 /** @returns undefined for an item of the application's own */
 export function entryIn (value: unknown): NitroEntry | undefined {
@@ -40,30 +67,57 @@ export function entryIn (value: unknown): NitroEntry | undefined {
 }
 
 /**
- * Works out what Nitro will think of an entry. Its options are not in the entry, but show in `expires` and in the ttl.
+ * Works out what Nitro will think of a new entry.
  *
  * @param ttl - milliseconds, as Nitro has passed them
- * @param took - milliseconds from the read of the previous entry to `mtime`
+ * @param known - from an earlier entry under the same name
  * @returns with the ttl after which Nitro would not even serve it as a stale entry
  */
-export function storedOf (
-  text: string, { mtime, expires, maxAge, staleMaxAge, stale }: NitroEntry, ttl: number, took: number | undefined
-): { entry: StoredEntry, ttl: number } {
+export function lifetimeOf (
+  entry: NitroEntry, ttl: number, reads: ReadTimes | undefined, known: Policy | undefined
+): Omit<StoredEntry, 'text'> & { readonly ttl: number } {
+  const { mtime, maxAge, staleMaxAge, integrity } = entry
   const now = Date.now()
-  const staleAt = typeof maxAge === 'number'
-    ? mtime + maxAge * SECOND
-    : typeof expires === 'number' ? expires + (took ?? 0) : undefined
-  if (staleAt !== undefined && typeof staleMaxAge === 'number') {
-    ttl = Math.min(ttl, staleAt + staleMaxAge * SECOND - now)
+  const policy = typeof maxAge === 'number' ? undefined : policyIn(entry, ttl, reads) ?? matching(known, entry)
+  const own = typeof maxAge === 'number'
+    ? { integrity, maxAge: maxAge * SECOND, isNeverStale: staleMaxAge === 0 || ttl <= maxAge * SECOND }
+    : policy
+  if (own === undefined) {
+    // an entry without a ttl lacks `expires` only if its function has no `maxAge`
+    return ttl === Infinity ? { ttl } : { ttl, endsAt: now + ttl, staleAt: mtime + SECOND, isUncertain: true }
   }
-  if (stale === true) return { entry: { text, took, staleAt: mtime - 1 }, ttl }
-  // without `swr`, Nitro may leave `expires` out, and the ttl is `maxAge`
-  const isNeverStale = ttl < Infinity && (staleAt === undefined || mtime + ttl < staleAt + SECOND / 2)
-  return { entry: { text, took, staleAt, isNeverStale }, ttl }
+  const staleAt = mtime + own.maxAge
+  if (typeof staleMaxAge === 'number') ttl = Math.min(ttl, staleAt + staleMaxAge * SECOND - now)
+  return { ttl, endsAt: now + ttl, staleAt, isNeverStale: own.isNeverStale, policy }
 }
 
-/** Makes a stale entry look fresh to Nitro, while another caller renews it. */
+function policyIn ({ mtime, expires, integrity }: NitroEntry, ttl: number, reads?: ReadTimes): Policy | undefined {
+  if (typeof expires !== 'number') return undefined
+  const [least, most] = [expires - (reads?.lastAt ?? mtime), expires - (reads?.firstAt ?? -Infinity)]
+  // `maxAge` is given in seconds
+  const maxAge = Math.min(most, SECOND * Math.max(0, Math.ceil((least - READ_DELAY) / SECOND)))
+  return { integrity, maxAge, isNeverStale: ttl < most + SECOND / 2 }
+}
+
+function matching (policy: Policy | undefined, { integrity }: NitroEntry): Policy | undefined {
+  return policy?.integrity === integrity ? policy : undefined
+}
+
+/** The entry after `expire()`. @returns undefined if Nitro would not serve it any more */
+export function expired (entry: StoredEntry, fields: NitroEntry, known: Policy | undefined): StoredEntry | undefined {
+  const isNeverStale = entry.isNeverStale ?? matching(known, fields)?.isNeverStale
+  if (isNeverStale === true) return undefined
+  const isUncertain = isNeverStale === undefined && entry.isUncertain === true
+  const { text, took, endsAt } = entry
+  return { text: withFields(text, '"stale":true'), took, endsAt, staleAt: 0, expiredAt: Date.now(), isUncertain }
+}
+
+/** Makes an entry look fresh to Nitro, while another caller renews it. */
 export function asFresh (text: string): string {
-  const entry = entryIn(text)
-  return entry === undefined ? text : JSON.stringify({ ...entry, mtime: Date.now(), stale: undefined })
+  return withFields(text, `"mtime":${Date.now()},"stale":false`)
+}
+
+/** In JSON, the last of two fields with one name counts. So a page need not be parsed. */
+function withFields (text: string, fields: string): string {
+  return `${text.trimEnd().slice(0, -1)},${fields}}`
 }

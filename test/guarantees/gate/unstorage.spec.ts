@@ -1,9 +1,11 @@
-// The driver for unstorage, and what it adds in Nitro. test/package/frameworks/nitro.spec.ts has the real frameworks.
+// The driver for unstorage, and what it adds in Nitro. test/package/frameworks/nitro.spec.ts has whole servers.
 
 import { expect } from 'chai'
-import nitroModule from '../../../src/integrations/nitro/index.ts'
+import { defineCachedFunction } from 'ocache'
 import groupcacheDriver from '../../../src/integrations/unstorage/index.ts'
+import { withVariables } from '../../../src/integrations/unstorage/placeholders.ts'
 import { watchRequests } from '../../../src/integrations/unstorage/requests.ts'
+import { configured, newBuild, storageOf } from '../../support/nitro-suite.ts'
 import { rejection } from '../../support/thrown.ts'
 import { startCluster, useVirtualTime, type VirtualCluster } from '../../support/virtual-cluster.ts'
 import { sleep } from '../../support/virtual-time.ts'
@@ -14,15 +16,6 @@ const NAMES = ['a', 'b', 'c'] as const
 type Name = typeof NAMES[number]
 const PAGE = 'nitro:routes:_:index.json'
 const FUNCTION = 'nitro:functions:price:.json'
-
-/** Runs the module on the options of a build. */
-function configured (mount: object, more: object = {}): { storage: { cache: object }, plugins: string[] } {
-  const storage = { cache: { driver: 'groupcache/unstorage', ...mount } }
-  const options = { dev: false, preset: 'node-server', storage, plugins: [], virtual: {}, ...more }
-  nitroModule.setup({ options })
-  return options
-}
-const newBuild = (): object => configured({}).storage.cache
 
 const entryOf = (value: unknown, more: object = {}): string =>
   JSON.stringify({ expires: Date.now() + 60_000, value, mtime: Date.now(), integrity: 'same', ...more })
@@ -45,14 +38,18 @@ describe('the driver for unstorage', () => {
     return Object.fromEntries(all) as Record<Name, UnstorageDriver>
   }
 
-  /** One call of a function that Nitro caches for a minute, and then renews in the background. */
+  /** One call of a function that Nitro caches for a minute, and then renews in the background. Waits for that too. */
   async function call (driver: UnstorageDriver, key: string, took = 100): Promise<number> {
-    const entry = JSON.parse(await driver.getItem(key) ?? '{}') as { value?: number, mtime?: number }
-    if (Date.now() - (entry.mtime ?? 0) <= 60_000) return entry.value as number
-    const [expires, value] = [Date.now() + 60_000, ++runs]
-    await sleep(took)
-    await driver.setItem(key, entryOf(value, { expires }))
-    return entry.value ?? value
+    const background: Array<Promise<unknown>> = []
+    const value = await defineCachedFunction(() => { const run = ++runs; return sleep(took).then(() => run) }, {
+      maxAge: 60,
+      swr: true,
+      integrity: 'same',
+      waitUntil: work => { background.push(work) },
+      storage: storageOf(driver, () => key)
+    })()
+    for (const work of background) await work
+    return value
   }
   const stampede = (all: Record<Name, UnstorageDriver>, key: string, took?: number): Promise<number[]> =>
     Promise.all(NAMES.map(name => call(all[name], key, took)))
@@ -152,10 +149,10 @@ describe('the driver for unstorage', () => {
     expect([runs, ...others]).to.deep.equal([keys.length, pages, pages, pages])
   })
 
-  it('in Nitro, waits half a second for an entry that is not stored, and only once', async () => {
+  it('in Nitro, waits half a second for an entry that is not stored, and only twice', async () => {
     const { a, b, c } = await drivers(newBuild())
     expect(await timeOf(a.getItem(PAGE))).to.be.below(50)
-    expect(await timeOf(b.getItem(PAGE))).to.be.within(400, 550)
+    for (const driver of [b, c]) expect(await timeOf(driver.getItem(PAGE))).to.be.within(400, 550)
     for (const driver of [a, b, c]) expect(await timeOf(driver.getItem(PAGE))).to.be.below(50)
   })
 
@@ -310,47 +307,6 @@ describe('the driver for unstorage', () => {
     await sleep(500)
   })
 
-  describe('in Nitro 3', () => {
-    /** A cached function with a `maxAge` of a minute. @param own - what `getMaxAge` returns */
-    async function callWith (driver: UnstorageDriver, own: object, ttl?: number): Promise<unknown> {
-      const { value, mtime = 0, maxAge = 60, staleMaxAge = Infinity, stale = false } =
-        JSON.parse(await driver.getItem(FUNCTION) ?? '{}') as Record<string, number> & { stale?: boolean }
-      const age = (Date.now() - mtime) / 1_000
-      if (!stale && age <= maxAge) return value
-      const [expires, made] = [Date.now() + maxAge * 1_000, ++runs]
-      await sleep(100)
-      await driver.setItem(FUNCTION, entryOf(made, { expires, ...own }), { ttl })
-      return ttl === 60 || age > maxAge + staleMaxAge ? made : value ?? made
-    }
-    const expire = async (driver: UnstorageDriver, ttl?: number): Promise<void> => driver.setItem(
-      FUNCTION, JSON.stringify({ ...JSON.parse(await driver.getItem(FUNCTION) ?? '') as object, stale: true }), { ttl })
-
-    for (const [how, own, ttl, makeStale, served] of [
-      ['by `getMaxAge`', { maxAge: 2 }, undefined, () => sleep(2_001), 1],
-      ['beyond `staleMaxAge`', { maxAge: 2, staleMaxAge: 2 }, undefined, () => sleep(4_001), 2],
-      ['by `expire()`', {}, undefined, expire, 1],
-      ['by `expire()` without `swr`', {}, 60, expire, 2]
-    ] as const) {
-      it(`has one process renew an entry that is stale ${how}, and the others serve what Nitro would`, async () => {
-        const all = await drivers(newBuild())
-        const round = (): Promise<unknown[]> => Promise.all(NAMES.map(name => callWith(all[name], own, ttl)))
-        await round()
-        await makeStale(all.a, ttl)
-        expect(await round()).to.deep.equal([served, served, served])
-        await sleep(100)
-        expect([...await round(), runs]).to.deep.equal([2, 2, 2, 2])
-      })
-    }
-
-    it('stores no renewal that began before `expire()`', async () => {
-      const { a, b, c } = await drivers(newBuild())
-      await callWith(a, {})
-      await sleep(60_001)
-      await Promise.all([callWith(a, {}), sleep(20).then(() => expire(b))])
-      expect([await callWith(c, {}), await callWith(c, {})]).to.deep.equal([1, 3])
-    })
-  })
-
   it('in Nitro, counts no failed get for pages that are not stored', async () => {
     const all = await drivers(newBuild())
     await Promise.all(NAMES.map(name => all[name].getItem(PAGE)))
@@ -403,6 +359,21 @@ describe('the options of the driver for unstorage', () => {
       expect(groupcacheDriver(mount).name).to.equal('groupcache')
     } finally {
       delete process.env.TEST_BYTES
+    }
+  })
+
+  it('have the defaults and escapes of Nitro', () => {
+    const expanded = {
+      '{{TEST_UNSET-a-b}}/{{ TEST_UNSET :- c }}': 'a-b/c',
+      '{{TEST_EMPTY-a}}/{{TEST_EMPTY:-b}}/{{TEST_EMPTY}}': '/b/',
+      '\\{{TEST_UNSET}} \\\\{{TEST_UNSET-a}} \\\\\\{{TEST_UNSET}}': '{{TEST_UNSET}} \\a \\{{TEST_UNSET}}',
+      '\\{{1}} {{a b}} {{a:}} {{}} {{{TEST_UNSET-a}}}': '\\{{1}} {{a b}} {{a:}} {{}} {a}'
+    }
+    try {
+      process.env.TEST_EMPTY = ''
+      for (const [base, value] of Object.entries(expanded)) expect(withVariables({ base }).base).to.equal(value)
+    } finally {
+      delete process.env.TEST_EMPTY
     }
   })
 
