@@ -29,8 +29,8 @@ function parse (content: string): Placeholder | undefined {
 
 /** The options that are known during the build. */
 export function withoutPlaceholders<T extends object> (options: T): Partial<T> {
-  const isKnown = ([, value]: [string, unknown]): boolean =>
-    typeof value !== 'string' || value.matchAll(BRACES).every(({ groups }) => parse(groups?.content ?? '') === undefined)
+  const isKnown = ([, value]: [string, unknown]): boolean => typeof value !== 'string' ||
+    value.matchAll(BRACES).every(({ groups }) => parse(groups?.content ?? '') === undefined)
   return Object.fromEntries(Object.entries(options).filter(isKnown)) as Partial<T>
 }
 
@@ -50,6 +50,6 @@ function expand (option: string, text: string): string {
 
 function valueOf (option: string, { name, fallback, replacesEmpty }: Placeholder): string {
   const value = (replacesEmpty ? process.env[name] || undefined : process.env[name]) ?? fallback
-  if (value === undefined) throw new InvalidParametersError(`${option}: expected the variable ${name}, which is not set`)
-  return value
+  if (value !== undefined) return value
+  throw new InvalidParametersError(`${option}: expected the variable ${name}, which is not set`)
 }

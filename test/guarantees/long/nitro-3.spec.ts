@@ -27,7 +27,7 @@ describe('a cached function of Nitro 3', () => {
   useVirtualTime()
 
   for (const [i, [options, isServed]] of POLICIES.entries()) {
-    it(`runs once after each \`expire()\`, and serves the old entry only if Nitro would, with policy ${i}`, async () => {
+    it(`runs once after each \`expire()\`, and serves the old entry only if Nitro would: policy ${i}`, async () => {
       const servers = await startServers(define, options)
       const [a, b] = servers.functions
       await a.expire(1)

@@ -52,7 +52,7 @@ describe('the options for better-auth in the manual', function () {
     const files = codeBlocks(readDocument('docs/adapters.md')).filter(({ language }) => language === 'js')
     for (const { code } of [...files, { code: SERVER }]) {
       const [, file = ''] = /^\/\/ ([\w-]+\.js)/.exec(code) ?? []
-      const joining = code.replace('allowAlone: true', `members: Number(process.argv[2])`)
+      const joining = code.replace('allowAlone: true', 'members: Number(process.argv[2])')
       await writeFile(join(path(), file), joining.replace("cluster: 'shop'", `cluster: 'auth ${process.pid}'`))
     }
     // one after the other, because each runs the migration
@@ -70,7 +70,8 @@ describe('the options for better-auth in the manual', function () {
   }
 
   async function signUp (): Promise<{ cookie: string, id: string, token: string }> {
-    const response = await request(0, 'sign-up/email', '', { name: 'ada', email: `${++users}@shop.test`, password: PASSWORD })
+    const user = { name: 'ada', email: `${++users}@shop.test`, password: PASSWORD }
+    const response = await request(0, 'sign-up/email', '', user)
     const { user: { id }, token } = await response.json() as { user: { id: string }, token: string }
     return { id, token, cookie: response.headers.getSetCookie()[0]?.split(';')[0] as string }
   }
