@@ -18,9 +18,11 @@ function all<T = object> (tree: unknown, field: string): T[] {
   return Object.entries(tree).flatMap(([key, value]) => key === field ? value as T : all<T>(value, field))
 }
 
+type Models = Record<string, new (data: object) => { validate (): void }>
+
 describe('the manifests of the Kubernetes example', function () {
   this.timeout(300_000)
-  const { require, path } = usePackages('kubernetes-models@5')
+  const { path } = usePackages('kubernetes-models@5')
   const app = readdirSync(`${ROOT}examples/kubernetes/manifests`).flatMap(file => parse(`manifests/${file}`))
   const [secret, stores, services, policy] = ['secret', 'stores', 'manifests/services', 'manifests/network']
     .map(name => parse(`${name}.yaml`)) as [Manifest[], Manifest[], Manifest[], Manifest[]]
@@ -28,15 +30,15 @@ describe('the manifests of the Kubernetes example', function () {
   const env = Object.fromEntries(all<{ name: string, value: string }>(pod, 'env').map(each => [each.name, each.value]))
   const source = read('server.ts')
 
-  it('match the schemas of Kubernetes, have no unknown field, and share one namespace', () => {
-    const literals = [...app, ...secret, ...stores].map((manifest, i) => {
+  it('match the schemas of Kubernetes, have no unknown field, and share one namespace', async () => {
+    const literals = await Promise.all([...app, ...secret, ...stores].map(async (manifest, i) => {
       const { apiVersion, kind, metadata } = manifest
       const module = `kubernetes-models/${apiVersion}/${kind}`
-      const Model = require<Record<string, new (data: object) => { validate (): void }>>(module)[kind]!
-      new Model(manifest).validate()
+      const { [kind]: Model } = await import(`${path()}/node_modules/${module}.js`) as Models
+      new Model!(manifest).validate()
       expect(kind === 'Namespace' ? metadata.name : metadata.namespace).to.equal('shop')
       return `export const m${i}: import('${module}').I${kind} = ${JSON.stringify(manifest)}`
-    })
+    }))
     // the schemas allow unknown fields, but a literal of their types does not
     expect(typeErrors(new Map([[`${path()}/manifests.ts`, literals.join('\n')]]))).to.deep.equal([])
   })
