@@ -334,7 +334,7 @@ export class GroupHandle<V> implements Group<V> {
     const keys = this.#group.ring.memoized === undefined ? [] : this.#spellings.namesOf(newValue.key)
     const removing = keys.length > 1 && this.#removeOnce([{ kind: 'keys', group, keys }], signal)
     peers.touches.onSet(group, key)
-    const onLost = this.#host.writes.recordSet(group, newValue.key, keys)
+    const onLost = this.#host.writes.recordSet(group, newValue.key, newValue.bytes, keys)
     if (this.#group.holdsResults) currentDependencies()?.wrote(group, [key])
     this.#group.reader.sendAll()
     // not awaited: this call would keep the value in memory after a later set has replaced it

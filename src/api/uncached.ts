@@ -95,7 +95,7 @@ export function getUnshared<V> (
     group.checkOpen()
     const dependencies = currentDependencies()
     const cached = cachedValues === 'none' ? undefined : await findCached(group, key)
-    const isUsable = cached !== undefined && (cachedValues === 'all' || isUntouchedByWrite(group, key, cached.tags))
+    const isUsable = cached !== undefined && (cachedValues === 'all' || isUntouchedByWrite(group, key, cached))
     const value = isUsable ? decodeResult(group, key, cached) : MISS
     if (value !== MISS) {
       noteRead(group.reads, dependencies, key, cached)
@@ -120,8 +120,8 @@ export function runUncached<V> (
 }
 
 /** A value that the write itself has set counts as untouched, although it depends on the other spellings of its key. */
-function isUntouchedByWrite<V> (group: GroupState<V>, key: string, tags: readonly string[]): boolean {
-  if (group.host.written?.hasSet(group.name, key) === true) return !hasTags(tags)
+function isUntouchedByWrite<V> (group: GroupState<V>, key: string, { bytes, tags }: Content): boolean {
+  if (group.host.written?.hasSet(group.name, key, bytes) === true) return !hasTags(tags)
   return !isTouchedByWrite(group, group.name, key, tags)
 }
 

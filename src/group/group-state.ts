@@ -57,7 +57,7 @@ interface GroupHost {
     /** Whether it has removed or set what any of these dependencies names. */
     hasWritten (dependencies: readonly string[]): boolean
     /** Whether its last write to any spelling of a key has set that very key. */
-    hasSet (group: string, key: string): boolean
+    hasSet (group: string, key: string, bytes: Uint8Array): boolean
   }
   /** The limit for all groups of the node. */
   readonly memory?: NodeMemory | undefined

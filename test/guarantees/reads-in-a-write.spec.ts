@@ -1,6 +1,7 @@
 // What a call returns inside cache.write depends on the write, and never on what its process has run before.
 
 import { expect } from 'chai'
+import { AsyncResource } from 'node:async_hooks'
 import { Table } from '../support/memoized.ts'
 import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
 import { duration } from '../support/virtual-time.ts'
@@ -19,6 +20,17 @@ describe('a read inside cache.write', () => {
     cache = (await sharedCluster('a')).member('a')
   })
   afterEach(() => { table.close() })
+
+  it('shows the row that the write has set, although another request has loaded the committed one since', async () => {
+    const row = memoize(table.select)
+    const reloadElsewhere = AsyncResource.bind(() => row.remove('7').then(() => row('7')))
+    await write(async () => {
+      table.update('7')
+      await row.group.set(row.key('7'), 'new')
+      expect(await reloadElsewhere()).to.equal('old')
+      expect(await row('7')).to.equal('new')
+    })
+  })
 
   for (const isWarm of [false, true]) {
     const history = isWarm ? 'that has run before' : 'that is new to the process'
