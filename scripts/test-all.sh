@@ -42,6 +42,7 @@ step node scripts/test.mjs rest
 simulate () { node scripts/simulate.mjs "$@" --from "$TEST_SEED"; }
 step both 'node scripts/test.mjs single' 'simulate coherence --count 400'
 step both 'simulate coherence --kind crashes --count 250' 'simulate membership --count 250'
+step both 'simulate programs --count 300' 'simulate programs --search short --count 2000 && simulate programs --search races --count 4'
 step npm run demo -- --seconds 12
 
 printf '\nin %d s\n' "$SECONDS"

@@ -2,12 +2,13 @@
 //
 //   --search NAME                    the source: seeds, short, blocks or races; --from and --count select some
 //   --failures N                     goes on until so many have failed
+//   --only PATTERN                   runs only the programs whose text matches
 //   --build COMMIT                   runs them on a commit instead of the working tree
 //   --replay JSON                    runs one program, and prints its trace
 
 import { parseArgs } from 'node:util'
 import { loadBuild } from '../support/programs/build.ts'
-import { BLOCKS, RACES, SEARCHES, SHORT, showFailure, type Run } from '../support/programs/search.ts'
+import { BLOCKS, RACES, SEARCHES, SHORT, only, showFailure, type Run } from '../support/programs/search.ts'
 import { runProgram } from '../support/programs/world.ts'
 import type { Program } from '../support/programs/program.ts'
 
@@ -17,6 +18,7 @@ const { values } = parseArgs({
     from: { type: 'string', default: '0' },
     count: { type: 'string' },
     failures: { type: 'string', default: '1' },
+    only: { type: 'string', default: '' },
     build: { type: 'string' },
     replay: { type: 'string' }
   }
@@ -47,6 +49,6 @@ async function runMany (run: Run, name: keyof typeof SEARCHES): Promise<void> {
 }
 
 const build = await loadBuild(values.build)
-const run: Run = program => runProgram(build, program)
+const run = only(values.only, program => runProgram(build, program))
 if (values.replay !== undefined) await replay(run, JSON.parse(values.replay) as Program)
 else await runMany(run, values.search as keyof typeof SEARCHES)

@@ -6,7 +6,7 @@ import { RACES, SEARCHES, searchFaults, showFailure, type Failure, type Run } fr
 import { runProgram } from '../support/programs/world.ts'
 import { SEED } from '../support/seeds.ts'
 
-const SHORT_PROGRAMS = 200
+const SHORT_PROGRAMS = 150
 const LONG_PROGRAMS = 8
 const BLOCKED_PROGRAMS = 20
 /** Of the faults of one race, every so many are tried. */

@@ -5,7 +5,7 @@ import { sleep } from '../virtual-time.ts'
 import { PAGES, tenants, transactions, type PageName } from './pages.ts'
 import type { Group, GroupOptions, Memoized, SetOptions, StandaloneGroupcache } from '../../../src/index.ts'
 import type { Call, History, Result } from './history.ts'
-import type { Read, Value, Write } from './model.ts'
+import type { Read, Transaction, Value, Write } from './model.ts'
 
 /** The ways to cache a row. */
 export const KINDS = ['memoize', 'load', 'loadMany', 'getOrSet', 'getOrSet, detached', 'claim', 'set'] as const
@@ -112,7 +112,7 @@ export class Application {
 
   /** Reads a row from this process's memory, where it need not be. */
   peek (id: Id): void {
-    const read = this.history.beginRead(this.#rowCall(id))
+    const read = this.#beginRead(this.#rowCall(id))
     const result = this.rows.peek(this.key(id))
     if (result !== undefined) this.history.checkResult(read, result)
     this.history.endRead(read)
@@ -121,7 +121,7 @@ export class Application {
   /** Asks whether a row is cached. */
   async ask (id: Id, isCached: (read: Read) => Promise<boolean>): Promise<void> {
     const { history, hasJoined } = this
-    const read = history.beginRead(this.#rowCall(id))
+    const read = this.#beginRead(this.#rowCall(id))
     const isPresent = await isCached(read).finally(() => { history.endRead(read) })
     if (this.hasEnded) return
     if (isPresent) history.checkPresent(read)
@@ -131,12 +131,17 @@ export class Application {
   /** A function's failure is a value too, and has to be as current as any other. */
   async #read (call: Call, get: () => Promise<Result | undefined>): Promise<Value> {
     const { history, hasJoined } = this
-    const read = history.beginRead(call, transactions.getStore())
+    const read = this.#beginRead(call, transactions.getStore())
     const result = await get().catch(resultOfError).finally(() => { history.endRead(read) })
     if (this.hasEnded) throw new Error('the process has ended')
     if (result !== undefined) return history.checkResult(read, result)
     if (hasJoined) history.expectMiss(read)
     return history.valueOfMiss(call, read)
+  }
+
+  #beginRead (call: Call, transaction?: Transaction): Read {
+    const isAlone = !this.hasJoined && this.cache.members.length === 1
+    return this.history.beginRead(call, { transaction, aloneIn: isAlone ? this : undefined })
   }
 
   async #getRow (id: Id): Promise<Result | undefined> {

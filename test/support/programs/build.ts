@@ -28,6 +28,7 @@ export interface Build {
   MemoryNetwork: typeof MemoryNetwork
   networkTransport: typeof networkTransport
   systemClock: Clock
+  INIT_OPTIONS: readonly string[]
   /** The limits that are not given get their usual values. Call it while no member runs. */
   setLimits: (limits: Limits) => void
 }
@@ -35,6 +36,7 @@ export interface Build {
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 const ENTRY = `
   export { buildStandalone } from './src/api/standalone-node.ts'
+  export { INIT_OPTIONS } from './src/api/settings.ts'
   export { bootstrap } from './src/discovery/bootstrap.ts'
   export { MemoryNetwork } from './src/integrations/testing/memory-network.ts'
   export { networkTransport } from './src/integrations/testing/transport.ts'

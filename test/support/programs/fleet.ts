@@ -32,8 +32,10 @@ export class Fleet {
   }
 
   /** Resolves when `createGroupcache` would: the member has not met the others yet. */
-  async start (options: GroupcacheInit): Promise<Member> {
-    const { buildStandalone, bootstrap, networkTransport } = this.#build
+  async start ({ release, ...rest }: GroupcacheInit): Promise<Member> {
+    const { buildStandalone, bootstrap, networkTransport, INIT_OPTIONS } = this.#build
+    // commits before 1.0 may have no releases
+    const options = { ...rest, ...INIT_OPTIONS.includes('release') && { release } }
     const host = this.#network.addHost(0)
     const seeds = Array.from(this.members, member => member.host.address)
     const identity = generateKeyPairFromSeed('Ed25519', hash('sha256', String(Math.random()), 'buffer'))

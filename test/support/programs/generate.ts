@@ -2,10 +2,11 @@
 // under each fault.
 
 import * as fc from 'fast-check'
+import { seeded } from '../seeds.ts'
 import { KINDS, type Setup } from './application.ts'
 import { SMALL_LIMITS, type Limits } from './build.ts'
 import { ACTORS, type Actor, type Line, type Program } from './program.ts'
-import { STEPS, stepsFor, type StepName } from './steps.ts'
+import { stepsFor, type Step, type StepName } from './steps.ts'
 
 const SETUPS: Setup[] = KINDS.flatMap(kind => [false, true].map(hasTags => ({ kind, hasTags, copies: 1, isHot: true, isEndless: false })))
 const WARM_UP: Line[] = [['a', 'row(7)'], ['a', 'list()'], ['a', 'page()']]
@@ -13,6 +14,7 @@ const WARM_UP: Line[] = [['a', 'row(7)'], ['a', 'list()'], ['a', 'page()']]
 /** The ways to arrange two steps. */
 const ARRANGEMENTS: Array<(first: StepName, second: StepName) => Line[]> = [
   (first, second) => [['a', first], ['a', second]],
+  (first, second) => [['a', second], ['a', first]],
   (first, second) => [['a', first, '&'], ['a', second]],
   (first, second) => [['a', 'begin'], ['a', first], ['a', second], ['a', 'commit']],
   (first, second) => [['a', 'begin'], ['a', first], ['a', second], ['a', 'rollback']],
@@ -21,7 +23,7 @@ const ARRANGEMENTS: Array<(first: StepName, second: StepName) => Line[]> = [
   (first, second) => [['a', first], ['script', second]]
 ]
 
-/** Every write, followed by every read or write, in each arrangement and setup, in a cold cache and in a warm one. */
+/** Every write with every read or write, in each arrangement and setup, in a cold cache and in a warm one. */
 export function * shortPrograms (): Generator<Program> {
   let seed = 0
   for (const setup of SETUPS) {
@@ -30,7 +32,8 @@ export function * shortPrograms (): Generator<Program> {
       for (const second of [...stepsFor(setup, 'read'), ...writes]) {
         for (const arrange of ARRANGEMENTS) {
           for (const before of [[], WARM_UP]) {
-            yield { setup, members: 1, lines: [...before, ...arrange(first, second)], seed: seed++ }
+            const lines = [...before, ...arrange(first, second)]
+            yield { setup: { ...setup, isEndless: seed % 3 === 0 }, members: 1, lines, seed: seed++ }
           }
         }
       }
@@ -77,6 +80,13 @@ export function * withEachFault (program: Program, messages: number): Generator<
   }
 }
 
+const MAX_LINES = 60
+/** Of one program. */
+const MAX_ACTORS = 5
+/** Of one program and one sort. */
+const MAX_STEPS = 5
+const WEIGHTS = { read: 5, write: 3, control: 3 }
+
 const anySetup = fc.record<Setup>({
   // memoized functions have the most rules
   kind: fc.constantFrom('memoize', 'memoize', ...KINDS),
@@ -94,28 +104,36 @@ const anyLimits: fc.Arbitrary<Limits> = fc.oneof(
     { requiredKeys: [] })
 )
 
-function anyStepOf (is: 'read' | 'write' | 'control'): fc.Arbitrary<StepName> {
-  return fc.constantFrom(...(Object.keys(STEPS) as StepName[]).filter(name => STEPS[name].is === is))
-}
+/** A line whose actor and step are chosen, by these numbers, from those of its program. */
+const anyChoice = fc.record({
+  is: fc.noShrink(fc.constantFrom(...(['read', 'write', 'control'] as const).flatMap(is => Array<Step['is']>(WEIGHTS[is]).fill(is)))),
+  step: fc.noShrink(fc.nat()),
+  actor: fc.nat(MAX_ACTORS - 1),
+  isAwaited: fc.constantFrom(true, true, false)
+})
 
-const anyLine: fc.Arbitrary<Line> = fc.tuple(
-  // most steps are those of one request, so that its transactions get long
-  fc.constantFrom<Actor>('a', 'a', 'a', 'a', 'b', ...Object.keys(ACTORS) as Actor[]),
-  fc.oneof(
-    { withCrossShrink: true },
-    { weight: 5, arbitrary: anyStepOf('read') },
-    { weight: 4, arbitrary: anyStepOf('write') },
-    { weight: 2, arbitrary: anyStepOf('control') },
-    { weight: 1, arbitrary: fc.constant<StepName>('begin') }
-  ),
-  fc.constantFrom(true, true, false)
-).map(([actor, step, isAwaited]) => isAwaited ? [actor, step] : [actor, step, '&'])
-
+/**
+ * Each program uses only a few of the actors and steps, which then meet each other far more often than they would among
+ * all. That is known as swarm testing.
+ */
 export const anyProgram: fc.Arbitrary<Program> = fc.record({
   // shrunk first, because a program for one member runs ten times as fast
   members: fc.integer({ min: 1, max: 3 }),
   limits: anyLimits,
-  lines: fc.array(anyLine, { maxLength: 40, size: 'max' }),
-  setup: anySetup,
+  choices: fc.array(anyChoice, { maxLength: MAX_LINES, size: 'max' }),
+  setup: fc.noShrink(anySetup),
   seed: fc.noShrink(fc.nat())
+}).map(({ choices, ...program }) => {
+  const random = seeded(program.seed)
+  const draw = <T>(all: T[], count: number): T[] =>
+    Array.from({ length: count }, () => all[Math.floor(random() * all.length)] as T)
+  const some = (is: Step['is']): StepName[] => draw(stepsFor(program.setup, is), 2 + Math.floor(random() * MAX_STEPS))
+  const actors: Actor[] = ['a', 'a', 'a2', ...draw(Object.keys(ACTORS) as Actor[], MAX_ACTORS - 3)]
+  const transactions: StepName[] = random() < 0.5 ? [] : ['begin', 'begin', 'begin', 'commit', 'commit']
+  const steps = { read: some('read'), write: some('write'), control: [...some('control'), ...transactions] }
+  const lines = choices.map(({ is, step, actor, isAwaited }): Line => {
+    const line = [actors[actor] as Actor, steps[is][step % steps[is].length] as StepName] as const
+    return isAwaited ? line : [...line, '&']
+  })
+  return { ...program, lines }
 })

@@ -120,8 +120,8 @@ export class History {
 
   // ---- reads ----
 
-  beginRead ({ call, release }: Call, transaction?: Read['transaction']): Read {
-    const read = { call, release, transaction, begunAt: ++this.#moment, time: this.time }
+  beginRead ({ call, release }: Call, reader: Pick<Read, 'transaction' | 'aloneIn'>): Read {
+    const read = { call, release, ...reader, begunAt: ++this.#moment, time: this.time }
     this.#openReads.add(read)
     return read
   }

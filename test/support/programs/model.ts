@@ -61,6 +61,8 @@ export interface Read {
   /** Undefined for a reader without code. */
   readonly release: string | undefined
   readonly transaction: Transaction | undefined
+  /** The reader's process, if that has not met the others yet. Until then it is a cluster of its own. */
+  readonly aloneIn: object | undefined
   readonly begunAt: number
   readonly time: number
 }
@@ -83,10 +85,11 @@ export function faultOfResult (read: Read, value: Value, writes: readonly Write[
   if (value.call !== read.call) return `the value of ${value.call}`
   if (read.time > value.lifetime.latestEnd) return 'an expired value'
   const ownWrites = read.transaction?.writes.filter(write => write.calledAt < read.begunAt) ?? []
+  const resolved = writes.filter(write => write.resolvedAt < read.begunAt && (read.aloneIn ?? write.process) === write.process)
   for (const source of sourcesOf(value)) {
     if (!servesRelease(source, read)) return 'a value of another release'
     if (source.transaction !== undefined && source.transaction !== read.transaction) return 'an uncommitted value'
-    if (writes.some(write => write.resolvedAt < read.begunAt && outdates(write, source))) return 'an outdated value'
+    if (resolved.some(write => outdates(write, source))) return 'an outdated value'
     if (ownWrites.some(write => isBlindTo(write, source))) return 'a value from outside its transaction'
   }
   return undefined

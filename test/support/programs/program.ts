@@ -42,5 +42,5 @@ export function showLine ([actor, step, mark]: Line): string {
 
 export function showProgram ({ setup, lines, fault }: Program): string {
   const suffix = fault === undefined ? '' : ` (message ${fault.message}: ${fault.is})`
-  return `${setup.kind}${setup.hasTags ? ' with tags' : ''} | ${lines.map(showLine).join('; ')}${suffix}`
+  return `${setup.kind}${setup.hasTags ? ', tags' : ''}${setup.isEndless ? ', endless' : ''} | ${lines.map(showLine).join('; ')}${suffix}`
 }

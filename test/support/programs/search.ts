@@ -1,7 +1,6 @@
 // Runs generated programs, and reports those that fail.
 
 import * as fc from 'fast-check'
-import { inspect } from 'node:util'
 import { seeded } from '../seeds.ts'
 import { anyProgram, blocks, races, shortPrograms, withEachFault } from './generate.ts'
 import { showProgram, type Program } from './program.ts'
@@ -13,6 +12,9 @@ export interface Failure {
   readonly program: Program
   readonly fault: string
 }
+
+/** After so many tries, a failing program counts as small enough. */
+const MAX_SHRINK_RUNS = 200
 
 /** Each takes a number, and runs the programs that it stands for. An enumeration begins again after its last. */
 export const SEARCHES = {
@@ -47,19 +49,23 @@ export const BLOCKS = new Shuffled(blocks)
 export const RACES = new Shuffled(races)
 
 async function findFailure (run: Run, program: Program): Promise<Failure | undefined> {
-  const fault = await run(program).then(outcome => outcome.fault, (err: unknown) => `the run fails: ${inspect(err)}`)
+  const { fault } = await run(program)
   return fault === undefined ? undefined : { program, fault }
 }
 
 /** Runs the program of a seed, and shrinks it if it fails. */
 async function searchSeed (run: Run, seed: number): Promise<Failure | undefined> {
   let smallest: Failure | undefined
+  let runs = 0
+  const errors: unknown[] = []
   // without its default plugins, fast-check reports nothing itself
   await fc.assert(fc.property(anyProgram, async program => {
-    const failure = await findFailure(run, program)
+    if (++runs > MAX_SHRINK_RUNS) return true
+    const failure = await findFailure(run, program).catch((err: unknown) => { errors.push(err); return undefined })
     smallest = failure ?? smallest
     return failure === undefined
   }), { seed, numRuns: 1, noDefaultPlugins: true, plugins: [fc.unbiased()] })
+  if (errors.length > 0) throw errors[0]
   return smallest
 }
 
@@ -75,6 +81,12 @@ export async function searchFaults (run: Run, program: Program, stride = 1): Pro
     if (failure !== undefined) return failure
   }
   return undefined
+}
+
+/** Lets the programs pass unrun whose text, as {@link showProgram} gives it, does not match a pattern. */
+export function only (pattern: string, run: Run): Run {
+  const regExp = new RegExp(pattern)
+  return async program => regExp.test(showProgram(program)) ? run(program) : { fault: undefined, trace: [], messages: 0 }
 }
 
 export function showFailure ({ program, fault }: Failure): string {

@@ -86,7 +86,6 @@ async function removeLate (app: Application): Promise<void> {
   await writeTags(app, ['tag:7'], () => inEndedWrite(() => app.cache.removeByTag('tag:7')), { isLate: true })
 }
 
-/** Simple steps come first, because a failing program shrinks towards them. */
 export const STEPS = {
   'row(7)': read(app => app.row(7)),
   "row('7')": read(app => app.row('7'), hasSpellings),
@@ -116,6 +115,9 @@ export const STEPS = {
   'invoices() of bolt': pageOfTenant('invoices', 'bolt'),
   'profile() of acme': pageOfTenant('profile', 'acme'),
   'profile() of bolt': pageOfTenant('profile', 'bolt'),
+  'entity()': page('entity'),
+  'card()': page('card'),
+  'agenda()': page('agenda'),
 
   'remove(7)': write(app => remove(app, 7)),
   "remove('7')": write(app => remove(app, '7'), hasSpellings),

@@ -44,6 +44,8 @@ const RECOVERY_TIME = 10_000
 const JOIN_TIME = 1_500
 /** These reads follow each program, in every process, after those that the program itself has made. */
 const FINAL_READS: StepName[] = ['row(7)', "row('7')", 'page()']
+/** They are repeated after one of these times, in milliseconds, to see which values have expired. */
+const FINAL_AGES = [10_000, 40_000, 120_000, 7_200_000, 60 * 86_400_000]
 
 export async function runProgram (build: Build, program: Program): Promise<Outcome> {
   const { random } = Math
@@ -87,7 +89,7 @@ export class World {
   }
 
   async run (): Promise<Outcome> {
-    const { members, lines, limits = {} } = this.#program
+    const { members, lines, seed, limits = {} } = this.#program
     const history = this.#history
     try {
       for (const name of ['a', 'b', 'c'].slice(0, members)) await this.#start(name)
@@ -98,6 +100,8 @@ export class World {
       for (const line of lines) await this.#take(line)
       for (const process of this.#processes.values()) await this.#finish(process)
       const messages = this.#messages
+      await this.#readEverywhere()
+      await this.age(FINAL_AGES[seed % FINAL_AGES.length] as number)
       await this.#readEverywhere()
       history.checkQueries()
       return { fault: history.faults[0], trace: [...history.trace], messages }
@@ -177,6 +181,9 @@ export class World {
     const isLeftOut = !step.fits(setup) || (actor === 'script' && !step.fitsScript(setup))
     if (isLeftOut || this.#history.faults.length > 0) return
     const process = this.#processes.get(ACTORS[actor].process) ?? await this.#start(ACTORS[actor].process)
+    // a closure's result gets the default ttl until the script has heard the others' settings
+    const mayRunClosure = step.is === 'read' && setup.kind.startsWith('getOrSet')
+    if (actor === 'script' && mayRunClosure && !process.app.hasJoined) await sleep(JOIN_TIME)
     const request = process.requests.getOrInsertComputed(actor, () => new Request(this, process.app))
     const run = (): Promise<void> => this.#watch(process, showLine(line), () => step.run(process.app, request))
     const running = step.is === 'control' ? run() : request.run(run)
