@@ -104,7 +104,8 @@ export class Application {
 
   page (name: PageName): Promise<Value> {
     return this.#read(this.#pageCall(name), async () => {
-      const result = await this.memoized(name)()
+      const memoized = this.memoized(name)
+      const result = await (PAGES[name].via?.call(memoized, tenants.getStore() as string) ?? memoized())
       if (PAGES[name].shape?.isIntact(result) === false) this.history.fail(`${name}() returns a value of another type`)
       return result
     })
@@ -223,17 +224,17 @@ export class Application {
   }
 
   #definePage (name: PageName): void {
-    const { read, fails, shape, isUncached, options = { context: 'none' } } = PAGES[name]
+    const { read, fails, shape, via, backsOff, isUncached, options = { context: 'none' } } = PAGES[name]
     const render = async (): Promise<Result> => {
       const result = await this.#run(this.#pageCall(name), async value => {
         if (isUncached === true) value.isKept = false
         value.parts.push(...await Promise.all(await read(this)))
         value.hasFailed = fails?.(value.parts, this) ?? value.parts.some(part => part.hasFailed)
-      })
+      }, backsOff === true ? 500 : 404)
       return shape?.make(result) ?? result
     }
     try {
-      const page = this.cache.memoize(name, render, { ttl: PAGE_TTL, ...options })
+      const page = this.cache.memoize(name, (via?.wrap(render) ?? render) as typeof render, { ttl: PAGE_TTL, ...options })
       this.#pages.set(name, () => page)
     } catch (err) {
       this.#pages.set(name, () => { throw err })
@@ -241,7 +242,7 @@ export class Application {
   }
 
   /** The body of every function: it makes a new value, and takes some time. */
-  async #run (call: Call, body: (value: Value) => unknown): Promise<Result> {
+  async #run (call: Call, body: (value: Value) => unknown, status = 404): Promise<Result> {
     const { history } = this
     const transaction = transactions.getStore()
     // a write uses no cached value that has tags, because it may be about to remove them
@@ -258,7 +259,7 @@ export class Application {
       value.isKept &&= !this.hasEnded
       history.endValue(value)
     }
-    if (value.hasFailed) throw Object.assign(new Error(`not found, says #${result.serial}`), { status: 404 })
+    if (value.hasFailed) throw Object.assign(new Error(`not found, says #${result.serial}`), { status })
     return result
   }
 }

@@ -15,6 +15,13 @@ export interface Page {
   readonly isPerTenant?: boolean
   /** The cache cannot vouch for the call, and stores nothing. */
   readonly isUncached?: boolean
+  /** How the tenant reaches the function, if not through the async context. */
+  readonly via?: {
+    wrap: (render: () => Promise<Result>) => (...args: never[]) => Promise<Result>
+    call: (memoized: (...args: unknown[]) => Promise<Result>, tenant: string) => Promise<Result>
+  }
+  /** Its failure is no "not found", so a process backs off. */
+  readonly backsOff?: boolean
   /** What the function returns, if that is more than a plain result, and whether a caller has got the same. */
   readonly shape?: { make: (result: Result) => Result, isIntact: (result: Result) => boolean }
 }
@@ -32,6 +39,16 @@ class Entity {
   get serial (): number { return this.#serial }
 }
 
+const tenantsOfObjects = new WeakMap<object, string>()
+
+function forwardThis (method: (this: object) => Promise<Result>): typeof method {
+  return function () { return method.call(this) }
+}
+
+/** The row is a draft until its first write. */
+const isDraft: Page['fails'] = ([row], { history }) =>
+  row?.hasFailed !== false || !history.hasWritten('row:7', row.inPlaceAt)
+
 function temporalValues (serial: number): object[] {
   return [new Temporal.Duration(0, 0, 0, 0, 0, 90 + serial), new Temporal.Instant(BigInt(serial)).toZonedDateTimeISO('Asia/Tokyo')]
 }
@@ -43,7 +60,7 @@ function showTyped (values: unknown[]): string {
 
 export type PageName =
   'page' | 'list' | 'site' | 'catalogue' | 'lookUp' | 'rate' | 'filler' | 'primer' | 'published' | 'guarded' | 'invoices' |
-  'profile' | 'entity' | 'card' | 'agenda'
+  'polled' | 'method' | 'search' | 'profile' | 'entity' | 'card' | 'agenda'
 
 export const PAGES: Record<PageName, Page> = {
   page: { read: app => [app.row(7)] },
@@ -60,14 +77,39 @@ export const PAGES: Record<PageName, Page> = {
   },
   filler: { read: app => app.set(8).then(() => []) },
   primer: { read: async app => [await app.set(7).then(() => app.row(7))] },
-  // the row is a draft until its first write
-  published: {
-    read: app => [app.row(7)],
-    fails: ([row], { history }) => row?.hasFailed !== false || !history.hasWritten('row:7', row.inPlaceAt)
-  },
+  published: { read: app => [app.row(7)], fails: isDraft },
+  polled: { read: app => [app.row(7)], fails: isDraft, backsOff: true },
   guarded: { read: app => [app.page('published')], fails: () => false },
   invoices: { read: app => [app.row(7)], options: { scope: tenants }, isPerTenant: true },
   profile: { read: app => [app.row(7)], options: {}, isPerTenant: true, isUncached: true },
+  method: {
+    read: app => [app.row(7)],
+    options: {},
+    isPerTenant: true,
+    isUncached: true,
+    via: {
+      wrap: render => forwardThis(function () { return tenants.run(tenantsOfObjects.get(this) as string, render) }),
+      call (memoized, tenant) {
+        const repository = {}
+        tenantsOfObjects.set(repository, tenant)
+        return tenants.exit(() => memoized.call(repository))
+      }
+    }
+  },
+  // its caller goes on to use the argument for another tenant
+  search: {
+    read: app => [app.row(7)],
+    isPerTenant: true,
+    via: {
+      wrap: render => (url: URL) => tenants.run(url.username, render),
+      call (memoized, tenant) {
+        const url = new URL(`https://${tenant}@shop.invalid`)
+        const searching = memoized(url)
+        url.username = 'another'
+        return searching
+      }
+    }
+  },
   entity: {
     read: app => [app.row(7)],
     isUncached: true,
