@@ -23,8 +23,9 @@ import type { MemoizeOptions, Memoized } from '../base/types/memoize.ts'
 import type { Doubt } from '../group/uncached-calls.ts'
 import type { GroupRegistry } from './group-registry.ts'
 
-const OPTIONS = ['key', 'tags', 'errors', 'context', 'scope', ...GROUP_OPTIONS.filter(name => name !== 'privateKeys')] as
-  Array<keyof MemoizeOptions<unknown[], unknown>>
+const OPTIONS = [
+  'key', 'tags', 'errors', 'context', 'scope', ...GROUP_OPTIONS.filter(name => name !== 'privateKeys')
+] as Array<keyof MemoizeOptions<unknown[], unknown>>
 
 /** See Groupcache.memoize. */
 export function memoize<V> (

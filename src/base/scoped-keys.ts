@@ -12,7 +12,8 @@ export function isScopeValue (value: unknown): value is ScopeValue {
 }
 
 export function scopedKey (value: ScopeValue, key: string): string {
-  return `${LABEL}${typeof value === 'string' ? JSON.stringify(value) : value}${typeof value === 'bigint' ? 'n' : ''},${key}`
+  const text = typeof value === 'string' ? JSON.stringify(value) : typeof value === 'bigint' ? `${value}n` : value
+  return `${LABEL}${text},${key}`
 }
 
 /** The key that a call has in common with the same call in all other scopes. */

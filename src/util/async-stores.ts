@@ -70,7 +70,7 @@ export function isInApplicationContext (): boolean {
   const frame = currentFrame()
   if (frame !== undefined) {
     // the frame's own iterator is several times slower
-    for (const [storage, store] of Map.prototype.entries.call(frame) as MapIterator<[AsyncLocalStorage<unknown>, unknown]>) {
+    for (const [storage, store] of Map.prototype.entries.call(frame) as ReturnType<ContextFrame['entries']>) {
       if (IS_OWN in storage || Object.is(store, defaults.getOrInsertComputed(storage, readDefault))) continue
       if (!isOfAgent(storage, store)) return true
     }
@@ -87,15 +87,16 @@ function isOfAgent (storage: object, store: unknown): boolean {
   const hasDatadog = '_ddtrace' in globalThis
   if (hasDatadog && storage.constructor.name === 'DatadogStorage' && 'getHandle' in storage) return true
   if (typeof store !== 'object' || store === null) return false
-  const { scope, isolationScope, test, hook } = store as Record<string, unknown>
+  // a store may be a proxy that throws for unknown names
+  const field = (name: string): unknown => name in store ? Reflect.get(store, name) : undefined
   return store === traceContexts()?.active() ||
     // Sentry
-    (hasFields(scope, '_breadcrumbs', '_propagationContext') && hasFields(isolationScope, '_propagationContext')) ||
+    ['scope', 'isolationScope'].every(name => hasFields(field(name), '_breadcrumbs', '_propagationContext')) ||
     // newrelic, and Elastic APM
     hasFields(store, '_transaction', '_segment', '_extras') || hasFields(store, '_trans', '_spans', '_values') ||
     // node:test, and Jest
     (store instanceof AsyncResource && hasFields(store, 'testNumber', 'subtests')) ||
-    hasFields(test ?? hook, 'asyncError', 'seenDone') ||
+    hasFields(field('test') ?? field('hook'), 'asyncError', 'seenDone') ||
     (hasDatadog && isOfDatadogProfiler(store))
 }
 

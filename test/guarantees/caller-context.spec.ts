@@ -68,12 +68,12 @@ describe('the async context of a memoized function', () => {
 
     it("counts even if its store resembles an agent's", async () => {
       const storage = new AsyncLocalStorage<object>({ name: 'groupcache' })
-      const store = await memoizeWithoutOptions('store', () => storage.getStore())
+      const store = await memoizeWithoutOptions('store', () => [storage.getStore()])
       const lookalikes = [
         { scope: {}, isolationScope: {} }, { _transaction: {} }, { test: {} }, { noop: true }, { 0: {} },
-        { getValue () {}, setValue () {}, deleteValue () {} }
+        { getValue () {}, setValue () {}, deleteValue () {} }, new Proxy({}, { get: () => expect.fail('no such field') })
       ]
-      for (const each of lookalikes) expect(await storage.run(each, store)).to.equal(each)
+      for (const each of lookalikes) expect((await storage.run(each, store)).includes(each)).to.equal(true)
     })
 
     it("does not include the cache's own contexts", async () => {

@@ -63,6 +63,14 @@ describe('a scope', () => {
     }
   })
 
+  it('keeps a set for its own value, which removes the others', async () => {
+    const { a, b } = memoizeAll(await sharedCluster('a', 'b'), (): unknown => 'loaded', { scope })
+    await as('bolt', () => a('7'))
+    await as('acme', () => b.group.set(b.key('7'), 'set'))
+    expect(await Array.fromAsync(a.group.keys())).to.deep.equal([as('acme', () => a.key('7'))])
+    expect([await as('acme', () => a('7')), await as('bolt', () => a('7'))]).to.deep.equal(['set', 'loaded'])
+  })
+
   it('keeps no result whose run a removal has overlapped', async () => {
     let price = 1
     const { a, b } = memoizeAll(await sharedCluster('a', 'b'), () => {
