@@ -4,8 +4,8 @@
 import { contextOption } from '../base/context-option.ts'
 import { show } from '../base/errors.ts'
 import { readScope, scopeOption } from '../base/scope.ts'
-import { isScopeValue, scopedKey } from '../base/scoped-keys.ts'
-import { functionOption, isValidKey, oneOf, optionsObject, refuse, refuseKey, tagsOption } from '../base/validation.ts'
+import { scopedKey } from '../base/scoped-keys.ts'
+import { functionOption, oneOf, optionsObject, refuse, refuseKey, tagsOption } from '../base/validation.ts'
 import { GROUP_OPTIONS } from '../group/settings.ts'
 import { isInApplicationContext } from '../util/async-stores.ts'
 import { GroupHandle } from './group-handle.ts'
@@ -13,7 +13,7 @@ import { customKeys, encodedKeys } from './memoize-call-keys.ts'
 import { DOUBTS, doubtOfArgument } from './memoize-doubts.ts'
 import { callAfterWrite, callInWrite } from './memoize-in-write.ts'
 import { KeyEncoder } from './memoize-key.ts'
-import { CallMakers } from './memoize-maker.ts'
+import { CallMakers, type MemoizedCall } from './memoize-maker.ts'
 import { runnerOf, type Definition } from './memoize-run.ts'
 import { signalOf } from './memoize-signals.ts'
 import { mentionsThis } from './memoize-this.ts'
@@ -46,6 +46,7 @@ export function memoize<V> (
   const declaredScope = scopeOption(ownScope) ?? ofCache.scope
   const scope = declaredScope || undefined
   const isContextDeclared = (context ?? declaredScope ?? ofCache.context) !== undefined
+  const mayUseThis = mentionsThis(fn)
   const definition: Definition<V> = {
     name,
     fn,
@@ -57,7 +58,7 @@ export function memoize<V> (
     scope,
     // in its caller's context, a function is in its own scope already, and a shared one has to leave the cache's
     scopeToEnter: context !== 'caller' ? scope : (ownScope === false && ofCache.scope) || undefined,
-    mentionsThis: mentionsThis(fn)
+    mentionsThis: mayUseThis
   }
   const encoder = new KeyEncoder(name)
   const keyOf = customKey === undefined ? encodedKeys(name, encoder) : customKeys(name, encoder, customKey)
@@ -72,34 +73,31 @@ export function memoize<V> (
   if (typeof definition.tags === 'function' || definition.tags.length > 0) state.reads.noteTags()
   const makers = new CallMakers({ definition, group: state, runner, encoder, keyOf })
 
-  /** @returns undefined if the value cannot be part of a key */
-  function keyInScope (value: unknown, unscopedKey: string): string | undefined {
-    if (scope === undefined) return unscopedKey
-    const key = isScopeValue(value) ? scopedKey(value, unscopedKey) : undefined
-    return key !== undefined && isValidKey(key) ? key : undefined
-  }
-
-  /** Call this right after `keyOf`. */
-  function findDoubt (self: unknown): Doubt | undefined {
-    if (encoder.ambiguousClass !== undefined) return doubtOfArgument(encoder.ambiguousClass)
-    if (self !== undefined && customKey === undefined && context === undefined) return DOUBTS.this
-    return !isContextDeclared && isInApplicationContext() ? DOUBTS.context : undefined
+  /** Runs a call that is in a write, or whose key does not cover all that it may depend on. */
+  function callUnusually (call: MemoizedCall, doubt: Doubt | undefined, signal?: AbortSignal): Promise<V> {
+    if (doubt !== undefined) return runUncached(state, call.key, makers.direct(call), doubt, { signal })
+    return (group.isAfterWrite ? callAfterWrite : callInWrite)(group, makers, call, signal)
   }
 
   // not an async function, which would add two promises to each hit
   function memoized (this: unknown, ...args: unknown[]): Promise<V> {
     try {
-      const scopeValue = scope && readScope(scope, name)
-      const self = definition.mentionsThis ? this ?? undefined : undefined
+      const scopeValue = scope === undefined ? undefined : readScope(scope, name)
+      const self = mayUseThis && this !== null ? this : undefined
       const unscopedKey = keyOf(args)
-      const key = keyInScope(scopeValue, unscopedKey)
-      const doubt = key === undefined ? DOUBTS.scopeValue : findDoubt(self)
-      const call = { key: key ?? unscopedKey, unscopedKey, scopeValue, self, args }
+      const scoped = scope === undefined ? unscopedKey : scopedKey(scopeValue, unscopedKey)
+      const key = scoped ?? unscopedKey
+      let doubt: Doubt | undefined
+      if (scoped === undefined) doubt = DOUBTS.scopeValue
+      else if (encoder.ambiguousClass !== undefined) doubt = doubtOfArgument(encoder.ambiguousClass)
+      else if (self !== undefined && customKey === undefined && context === undefined) doubt = DOUBTS.this
+      else if (!isContextDeclared && isInApplicationContext()) doubt = DOUBTS.context
+      else if (self !== undefined) makers.noteThis(self)
       const signal = encoder.hasSeenSignal || customKey !== undefined ? signalOf(args) : undefined
-      if (doubt !== undefined) return runUncached(state, call.key, makers.direct(call), doubt, { signal })
-      if (self !== undefined) makers.noteThis(self)
-      if (group.isInWrite) return (group.isAfterWrite ? callAfterWrite : callInWrite)(group, makers, call, signal)
-      return GroupHandle.getOrMake(group, call.key, signal, () => makers.shared(call))
+      if (doubt !== undefined || group.isInWrite) {
+        return callUnusually({ key, unscopedKey, scopeValue, self, args }, doubt, signal)
+      }
+      return GroupHandle.getOrMake(group, key, signal, () => makers.shared({ key, unscopedKey, scopeValue, self, args }))
     } catch (err) {
       // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- as an async function does
       return Promise.reject(err)
@@ -110,7 +108,8 @@ export function memoize<V> (
     group,
     key: (...args) => {
       const value = scope?.getStore()
-      return keyInScope(value, keyOf(args)) ?? refuseKey(`scope of ${show(name)}`, 'a short primitive', value)
+      const key = scope === undefined ? keyOf(args) : scopedKey(value, keyOf(args))
+      return key ?? refuseKey(`scope of ${show(name)}`, 'a short primitive', value)
     },
     remove: async (...args) => GroupHandle.removeCall(group, keyOf(args)),
     clear: options => group.clear(options)

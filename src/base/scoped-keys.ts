@@ -2,18 +2,17 @@
 // as in <@scope>"acme",7,"USD". No class has that label; see api/memoize-key.ts. Members compute these keys
 // independently, so their form must not change.
 
+import { isValidKey } from './validation.ts'
+
 const LABEL = '<@scope>'
 const PREFIX = /^<@scope>(?:"(?:[^"\\]|\\.)*"|[^",]*),/s
 
-export type ScopeValue = string | number | bigint | boolean | null | undefined
-
-export function isScopeValue (value: unknown): value is ScopeValue {
-  return value === null || !(typeof value === 'object' || typeof value === 'function' || typeof value === 'symbol')
-}
-
-export function scopedKey (value: ScopeValue, key: string): string {
-  const text = typeof value === 'string' ? JSON.stringify(value) : typeof value === 'bigint' ? `${value}n` : value
-  return `${LABEL}${text},${key}`
+/** @returns undefined if the value is no primitive that means the same in every process, or the key gets too long */
+export function scopedKey (value: unknown, key: string): string | undefined {
+  if (Object(value) === value || typeof value === 'symbol') return undefined
+  const text = typeof value === 'string' ? JSON.stringify(value) : String(value)
+  const scoped = `${LABEL}${text}${typeof value === 'bigint' ? 'n' : ''},${key}`
+  return isValidKey(scoped) ? scoped : undefined
 }
 
 /** The key that a call has in common with the same call in all other scopes. */
