@@ -14,7 +14,9 @@ interface Request { tenant?: unknown, transaction?: string }
 describe('a scope', () => {
   useVirtualTime()
   const request = new AsyncLocalStorage<Request>()
-  const scope: MemoizeScope = { getStore: () => request.getStore()?.tenant, run: (tenant, work) => request.run({ tenant }, work) }
+  const scope: MemoizeScope = {
+    getStore: () => request.getStore()?.tenant, run: (tenant: unknown, work) => request.run({ tenant }, work)
+  }
   const as = <R>(tenant: unknown, work: () => R): R => request.run({ tenant, transaction: 'open' }, work)
   const tenantOfRows = (): unknown => request.getStore()?.tenant ?? 'all'
   const startScoped = async (): Promise<StandaloneGroupcache> => (await startCluster(['a'], { scope })).member('a')

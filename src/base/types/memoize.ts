@@ -21,7 +21,7 @@ export interface MemoizeScope {
    * await scope.run('acme', () => db.findUser('ada'))
    */
   // eslint-disable-next-line @typescript-eslint/no-explicit-any -- whatever type the application's storage has
-  run (value: any, work: () => any): unknown
+  run (value: any, work: () => unknown): unknown
 }
 
 /**

@@ -90,8 +90,9 @@ describe('the async context in real libraries', function () {
   })
 
   it("keeps tenants apart with cls-hooked, and with the manual's scope for nestjs-cls", async () => {
-    const [scope = ''] = /\{ getStore: \(\) => cls\..*\) \}(?= \}\))/.exec(readDocument('docs/with-your-framework.md')) ?? []
-    expect(readDocument('test/package/frameworks/contexts/scopes.mjs')).to.include(`scope: ${scope} }`)
+    const manual = readDocument('docs/with-your-framework.md')
+    const [scope = 'none'] = /\{ getStore: \(\) => cls\..*\) \}(?= \}\))/.exec(manual) ?? []
+    expect(readDocument('test/package/frameworks/contexts/scopes.mjs')).to.include(`scope = ${scope}\n`)
     expect(await run('scopes')).to.deep.equal({
       unscoped: ['acme', 'bolt'], scoped: ['acme', 'bolt'], loads: [0, 2], warnings: ['GROUPCACHE_UNKNOWN_CONTEXT']
     })
@@ -100,7 +101,8 @@ describe('the async context in real libraries', function () {
   it('caches and stays right in the service of the page on tenants, as printed, without a warning', async () => {
     for (const { code } of codeBlocks(readDocument('docs/tenants-and-transactions.md'))) {
       const [, name] = /^\/\/ (\w+\.js)\n/.exec(code) ?? []
-      if (name !== undefined) await writeFile(`${path()}/${name}`, code.replace("'billing'", `'billing ${process.pid}'`))
+      const ownCode = code.replace("'billing'", `'billing ${process.pid}'`)
+      if (name !== undefined) await writeFile(`${path()}/${name}`, ownCode)
     }
     expect(await run('billing')).to.deep.equal({
       first: ['2 1'], cached: ['2 1'], afterRollback: ['500 2 1'], afterCommit: ['204 1 1'], printed: [], warnings: []

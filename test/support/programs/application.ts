@@ -234,7 +234,7 @@ export class Application {
       return shape?.make(result) ?? result
     }
     try {
-      const page = this.cache.memoize(name, (via?.wrap(render) ?? render) as typeof render, { ttl: PAGE_TTL, ...options })
+      const page = this.cache.memoize(name, via?.wrap(render) ?? render, { ttl: PAGE_TTL, ...options })
       this.#pages.set(name, () => page)
     } catch (err) {
       this.#pages.set(name, () => { throw err })

@@ -88,7 +88,9 @@ export const PAGES: Record<PageName, Page> = {
     isPerTenant: true,
     isUncached: true,
     via: {
-      wrap: render => forwardThis(function () { return tenants.run(tenantsOfObjects.get(this) as string, render) }),
+      wrap: render => forwardThis(function () {
+        return tenants.run(tenantsOfObjects.get(this) as string, render)
+      }),
       call (memoized, tenant) {
         const repository = {}
         tenantsOfObjects.set(repository, tenant)

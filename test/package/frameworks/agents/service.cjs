@@ -61,7 +61,12 @@ const AGENTS = {
   },
   'Elastic APM' () {
     const apm = require('elastic-apm-node').start({
-      serviceName: 'shop', serverUrl: collector, disableSend: true, centralConfig: false, cloudProvider: 'none', logLevel: 'off'
+      serviceName: 'shop',
+      serverUrl: collector,
+      disableSend: true,
+      centralConfig: false,
+      cloudProvider: 'none',
+      logLevel: 'off'
     })
     return work => apm.currentTransaction && work()
   }

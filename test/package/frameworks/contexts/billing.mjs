@@ -1,4 +1,4 @@
-// Runs the service of docs/tenants-and-transactions.md in two processes, and asks both for the tenants' unpaid invoices.
+// Runs the service of docs/tenants-and-transactions.md in two processes, and asks both for the unpaid invoices.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -7,10 +7,8 @@ import { report, start } from './shop.mjs'
 const TENANTS = ['acme', 'bolt', 'acme', 'bolt']
 const cls = ClsServiceManager.getClsService()
 const namespace = createNamespace('request')
-const caches = [
-  await start([], {}),
-  await start([], { scope: { getStore: () => cls.get('tenant'), run: (tenant, work) => cls.runWith({ tenant }, work) } })
-]
+const scope = { getStore: () => cls.get('tenant'), run: (tenant, work) => cls.runWith({ tenant }, work) }
+const caches = [await start([], {}), await start([], { scope })]
 const unscoped = caches[0].memoize('unscoped', async () => namespace.get('tenant'))
 const scoped = caches[1].memoize('scoped', async () => cls.get('tenant'))
 
