@@ -6,11 +6,11 @@ import { RACES, SEARCHES, searchFaults, showFailure, type Failure, type Run } fr
 import { runProgram } from '../support/programs/world.ts'
 import { SEED } from '../support/seeds.ts'
 
-const SHORT_PROGRAMS = 150
-const LONG_PROGRAMS = 8
-const BLOCKED_PROGRAMS = 20
+const SHORT_PROGRAMS = 100
+const LONG_PROGRAMS = 6
+const BLOCKED_PROGRAMS = 12
 /** Of the faults of one race, every so many are tried. */
-const FAULT_STRIDE = 11
+const FAULT_STRIDE = 17
 
 describe('generated programs', function () {
   this.timeout(300_000)

@@ -6,7 +6,7 @@
 import { parseArgs } from 'node:util'
 import { loadBuild } from '../support/programs/build.ts'
 import { showProgram } from '../support/programs/program.ts'
-import { SEARCHES, SHORT, only, type Run } from '../support/programs/search.ts'
+import { BLOCKS, SEARCHES, SHORT, only, type Run } from '../support/programs/search.ts'
 import { runProgram } from '../support/programs/world.ts'
 
 /**
@@ -25,15 +25,15 @@ const FIXES: Record<string, string> = {
   // the end of a cache.write does not remove a key whose set was not stored
   a0dc45ac: String.raw`begin; a: set\(7, aborted\); a2: row\(7\)`,
   // a process that only names a group does not learn its endless ttl
-  '089ae6f0': String.raw`^getOrSet.*endless.*script: `,
+  '089ae6f0': String.raw`^getOrSet.*endless.*script: row`,
   // has() finds the value of a release that has left
   d40130d8: String.raw`^(?=.*has\(7\)).*(row\(7\)|page|site).*deploy`,
   // a ttl of more than 49.7 days is cut on its way to the owner
-  '3b086f11': String.raw`[bc]: set\(7, 100 days`,
+  '3b086f11': String.raw`block; a: set\(7, 100 days\); b: row`,
   // a set cancels the repetition of a late removal of a tag
   '805b0413': String.raw`a: begin; a: removeByTag\(7\), late.*set\(`,
   // a set with too many tags and a signal is never stored
-  be515291: String.raw`removeByTag.*; [bc]: set\(7, 2,000`
+  be515291: String.raw`block; a: removeByTag.*; b: set\(7, 2,000`
 }
 const SEEDS = 5_000
 
@@ -47,7 +47,7 @@ async function isFound (fix: string): Promise<boolean> {
     const isOfFix = outcome.fault !== undefined && (await runProgram(after, program)).fault === undefined
     return isOfFix ? outcome : { ...outcome, fault: undefined }
   })
-  for (const [name, count] of [['short', SHORT.all.length], ['seeds', SEEDS]] as const) {
+  for (const [name, count] of [['short', SHORT.all.length], ['blocks', BLOCKS.all.length], ['seeds', SEEDS]] as const) {
     for (let index = 0; index < count; index++) {
       const failure = await SEARCHES[name](run, index)
       if (failure === undefined) continue
