@@ -165,7 +165,9 @@ export class Application {
   // ---- writes ----
 
   /** Records a write of these names, which `work` makes. */
-  async write (names: string[], work: (writes: Write[]) => Promise<unknown>, fields: Partial<Write> = {}): Promise<void> {
+  async write (
+    names: string[], work: (writes: Write[]) => Promise<unknown>, fields: Partial<Write> = {}
+  ): Promise<void> {
     const writes = names.map(name => this.history.beginWrite({ name, process: this, ...fields }))
     if (fields.isOptional !== true) transactions.getStore()?.writes.push(...writes)
     await work(writes)
@@ -224,18 +226,19 @@ export class Application {
   }
 
   #definePage (name: PageName): void {
-    const { read, fails, shape, via, backsOff, isUncached, options = { context: 'none' } } = PAGES[name]
+    const { before, read, fails, shape, via, backsOff, isUncached, options = { context: 'none' } } = PAGES[name]
     const render = async (): Promise<Result> => {
       const result = await this.#run(this.#pageCall(name), async value => {
         if (isUncached === true) value.isKept = false
-        value.parts.push(...await Promise.all(await read(this)))
+        await before?.(this)
+        value.parts.push(...await Promise.all(read(this)))
         value.hasFailed = fails?.(value.parts, this) ?? value.parts.some(part => part.hasFailed)
       }, backsOff === true ? 500 : 404)
       return shape?.make(result) ?? result
     }
     try {
       const page = this.cache.memoize(name, via?.wrap(render) ?? render, { ttl: PAGE_TTL, ...options })
-      this.#pages.set(name, () => page)
+      this.#pages.set(name, () => page as Memoized<[], Result>)
     } catch (err) {
       this.#pages.set(name, () => { throw err })
     }
@@ -251,7 +254,8 @@ export class Application {
     }
     const value = history.beginRun(call, transaction)
     const result = history.resultOf(value)
-    history.note(`  ${call.call} runs${transaction === undefined ? '' : ' in the transaction'}, and makes #${result.serial}`)
+    const where = transaction === undefined ? '' : ' in the transaction'
+    history.note(`  ${call.call} runs${where}, and makes #${result.serial}`)
     try {
       await body(value)
       await sleep(Math.floor(Math.random() * QUERY_TIME))

@@ -55,7 +55,8 @@ export class Fleet {
   /** Lets time pass until all members know each other. */
   async settle (): Promise<void> {
     const { size } = this.members
-    await eventually(() => this.members.values().every(({ cache }) => !cache.isJoining && cache.members.length === size))
+    await eventually(() =>
+      this.members.values().every(({ cache }) => !cache.isJoining && cache.members.length === size))
     await sleep(ANNOUNCE_TIME)
   }
 

@@ -8,7 +8,8 @@ import { SMALL_LIMITS, type Limits } from './build.ts'
 import { ACTORS, type Actor, type Line, type Program } from './program.ts'
 import { stepsFor, type Step, type StepName } from './steps.ts'
 
-const SETUPS: Setup[] = KINDS.flatMap(kind => [false, true].map(hasTags => ({ kind, hasTags, copies: 1, isHot: true, isEndless: false })))
+const SETUPS: Setup[] = KINDS.flatMap(kind =>
+  [false, true].map(hasTags => ({ kind, hasTags, copies: 1, isHot: true, isEndless: false })))
 const WARM_UP: Line[] = [['a', 'row(7)'], ['a', 'list()'], ['a', 'page()']]
 
 /** The ways to arrange two steps. */
@@ -85,7 +86,8 @@ const MAX_LINES = 60
 const MAX_ACTORS = 5
 /** Of one program and one sort. */
 const MAX_STEPS = 5
-const WEIGHTS = { read: 5, write: 3, control: 3 }
+const WEIGHTED_SORTS = ([['read', 5], ['write', 3], ['control', 3]] as const)
+  .flatMap(([is, weight]) => Array<Step['is']>(weight).fill(is))
 
 const anySetup = fc.record<Setup>({
   // memoized functions have the most rules
@@ -106,7 +108,7 @@ const anyLimits: fc.Arbitrary<Limits> = fc.oneof(
 
 /** A line whose actor and step are chosen, by these numbers, from those of its program. */
 const anyChoice = fc.record({
-  is: fc.noShrink(fc.constantFrom(...(['read', 'write', 'control'] as const).flatMap(is => Array<Step['is']>(WEIGHTS[is]).fill(is)))),
+  is: fc.noShrink(fc.constantFrom(...WEIGHTED_SORTS)),
   step: fc.noShrink(fc.nat()),
   actor: fc.nat(MAX_ACTORS - 1),
   isAwaited: fc.constantFrom(true, true, false)

@@ -85,7 +85,8 @@ export function faultOfResult (read: Read, value: Value, writes: readonly Write[
   if (value.call !== read.call) return `the value of ${value.call}`
   if (read.time > value.lifetime.latestEnd) return 'an expired value'
   const ownWrites = read.transaction?.writes.filter(write => write.calledAt < read.begunAt) ?? []
-  const resolved = writes.filter(write => write.resolvedAt < read.begunAt && (read.aloneIn ?? write.process) === write.process)
+  const resolved = writes.filter(write =>
+    write.resolvedAt < read.begunAt && (read.aloneIn ?? write.process) === write.process)
   for (const source of sourcesOf(value)) {
     if (!servesRelease(source, read)) return 'a value of another release'
     if (source.transaction !== undefined && source.transaction !== read.transaction) return 'an uncommitted value'

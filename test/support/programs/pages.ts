@@ -6,8 +6,10 @@ import type { Result } from './history.ts'
 import type { Transaction, Value } from './model.ts'
 
 export interface Page {
+  /** What the function writes before it reads. */
+  readonly before?: (app: Application) => Promise<void>
   /** Returns the values that the function has read. It fails if one of them has, unless `fails` says otherwise. */
-  readonly read: (app: Application) => Array<Promise<Value>> | Promise<Value[]>
+  readonly read: (app: Application) => Array<Promise<Value>>
   readonly fails?: (parts: Value[], app: Application) => boolean
   /** Options for `memoize`. @default `context: 'none'`, because transactions are an async context */
   readonly options?: object
@@ -50,7 +52,8 @@ const isDraft: Page['fails'] = ([row], { history }) =>
   row?.hasFailed !== false || !history.hasWritten('row:7', row.inPlaceAt)
 
 function temporalValues (serial: number): object[] {
-  return [new Temporal.Duration(0, 0, 0, 0, 0, 90 + serial), new Temporal.Instant(BigInt(serial)).toZonedDateTimeISO('Asia/Tokyo')]
+  const instant = new Temporal.Instant(BigInt(serial))
+  return [Temporal.Duration.from({ minutes: 90 + serial }), instant.toZonedDateTimeISO('Asia/Tokyo')]
 }
 
 /** Deep equality finds any two Temporal values of a type equal. */
@@ -59,8 +62,8 @@ function showTyped (values: unknown[]): string {
 }
 
 export type PageName =
-  'page' | 'list' | 'site' | 'catalogue' | 'lookUp' | 'rate' | 'filler' | 'primer' | 'published' | 'guarded' | 'invoices' |
-  'polled' | 'method' | 'search' | 'profile' | 'entity' | 'card' | 'agenda'
+  'page' | 'list' | 'site' | 'catalogue' | 'lookUp' | 'rate' | 'filler' | 'primer' | 'published' | 'guarded' |
+  'invoices' | 'polled' | 'method' | 'search' | 'profile' | 'entity' | 'card' | 'agenda'
 
 export const PAGES: Record<PageName, Page> = {
   page: { read: app => [app.row(7)] },
@@ -71,12 +74,12 @@ export const PAGES: Record<PageName, Page> = {
   // no write concerns it, so it is cached even inside one
   rate: {
     read ({ history }) {
-      if (transactions.getStore() !== undefined) history.fail('rate() runs uncached in a write that does not concern it')
+      if (transactions.getStore() !== undefined) history.fail('rate() runs uncached in an unrelated write')
       return []
     }
   },
-  filler: { read: app => app.set(8).then(() => []) },
-  primer: { read: async app => [await app.set(7).then(() => app.row(7))] },
+  filler: { before: app => app.set(8), read: () => [] },
+  primer: { before: app => app.set(7), read: app => [app.row(7)] },
   published: { read: app => [app.row(7)], fails: isDraft },
   polled: { read: app => [app.row(7)], fails: isDraft, backsOff: true },
   guarded: { read: app => [app.page('published')], fails: () => false },
@@ -122,7 +125,8 @@ export const PAGES: Record<PageName, Page> = {
     read: app => [app.row(7)],
     shape: {
       make: result => ({ ...result, times: temporalValues(result.serial) }),
-      isIntact: result => showTyped(Reflect.get(result, 'times') as unknown[]) === showTyped(temporalValues(result.serial))
+      isIntact: result =>
+        showTyped(Reflect.get(result, 'times') as unknown[]) === showTyped(temporalValues(result.serial))
     }
   }
 }

@@ -33,7 +33,10 @@ export interface Program {
   readonly seed: number
   readonly limits?: Limits
   /** What happens to one message. Messages are counted from the first line. */
-  readonly fault?: { readonly message: number, readonly is: 'held back' | 'crashes its sender' | 'crashes its receiver' }
+  readonly fault?: {
+    readonly message: number
+    readonly is: 'held back' | 'crashes its sender' | 'crashes its receiver'
+  }
 }
 
 export function showLine ([actor, step, mark]: Line): string {
@@ -42,5 +45,6 @@ export function showLine ([actor, step, mark]: Line): string {
 
 export function showProgram ({ setup, lines, fault }: Program): string {
   const suffix = fault === undefined ? '' : ` (message ${fault.message}: ${fault.is})`
-  return `${setup.kind}${setup.hasTags ? ', tags' : ''}${setup.isEndless ? ', endless' : ''} | ${lines.map(showLine).join('; ')}${suffix}`
+  const rows = `${setup.kind}${setup.hasTags ? ', tags' : ''}${setup.isEndless ? ', endless' : ''}`
+  return `${rows} | ${lines.map(showLine).join('; ')}${suffix}`
 }

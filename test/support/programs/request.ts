@@ -63,7 +63,8 @@ export class Request {
     const { history } = this.app
     const own = scope.transaction.writes.splice(scope.from)
     // of the writes of one name, the last counts
-    const repeated = Array.from(new Map(own.map(write => [write.name, write])).values(), write => repetitionOf(write, how))
+    const lastByName = new Map(own.map(write => [write.name, write]))
+    const repeated = Array.from(lastByName.values(), write => repetitionOf(write, how))
     scope.transaction.writes.push(...repeated)
     const writes = repeated.map(write => history.beginWrite(write))
     if (how === 'commit') scope.body.resolve()

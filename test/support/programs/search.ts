@@ -86,7 +86,8 @@ export async function searchFaults (run: Run, program: Program, stride = 1): Pro
 /** Lets the programs pass unrun whose text, as {@link showProgram} gives it, does not match a pattern. */
 export function only (pattern: string, run: Run): Run {
   const regExp = new RegExp(pattern)
-  return async program => regExp.test(showProgram(program)) ? run(program) : { fault: undefined, trace: [], messages: 0 }
+  return async program =>
+    regExp.test(showProgram(program)) ? run(program) : { fault: undefined, trace: [], messages: 0 }
 }
 
 export function showFailure ({ program, fault }: Failure): string {

@@ -56,7 +56,9 @@ function remove (app: Application, id: Id): Promise<void> {
   return app.write([`row:${id}`], () => app.rows.remove(app.key(id)))
 }
 
-function writeTags (app: Application, tags: string[], work: () => Promise<unknown>, fields?: Partial<Write>): Promise<void> {
+function writeTags (
+  app: Application, tags: string[], work: () => Promise<unknown>, fields?: Partial<Write>
+): Promise<void> {
   return app.write([ANY_TAG], () => app.write(tags, work, fields), { isOptional: true })
 }
 
@@ -147,7 +149,8 @@ export const STEPS = {
   'removeByTag(0..11)': write(app => writeTags(app, MANY_TAGS, () => app.rows.removeByTag(MANY_TAGS)), hasTags),
   'removeByTag(other)': write(app => writeTags(app, ['other'], () => app.cache.removeByTag('other'))),
   'expireByTag(7)': write(app => writeTags(app, ['tag:7'], () => app.rows.expireByTag('tag:7')), hasTags),
-  'write(tag 7)': write(app => writeTags(app, ['tag:7'], () => app.cache.write(() => {}, { tags: ['tag:7'] })), hasTags),
+  'write(tag 7)': write(app =>
+    writeTags(app, ['tag:7'], () => app.cache.write(() => {}, { tags: ['tag:7'] })), hasTags),
   'touch(7, 10 min)': write(app => touch(app, 600_000)),
   'touch(7, 5 s)': write(app => touch(app, 5_000)),
   'page.remove()': { ...write(app => app.write(['page'], () => app.memoized('page').remove())), fitsScript: never },

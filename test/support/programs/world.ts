@@ -207,13 +207,18 @@ export class World {
   }
 
   async #finish (process: Process): Promise<void> {
-    for (const [actor, request] of process.requests) await this.#watch(process, `${actor}: finish`, () => request.finish())
+    for (const [actor, request] of process.requests) {
+      await this.#watch(process, `${actor}: finish`, () => request.finish())
+    }
   }
 
   async #readEverywhere (): Promise<void> {
     const { setup, lines } = this.#program
-    const reads = new Set([...lines.map(([, name]) => name), ...FINAL_READS]).intersection(new Set(stepsFor(setup, 'read')))
-    for (const actor of [...this.#processes.keys()] as Actor[]) for (const name of reads) await this.#take([actor, name])
+    const reads = new Set([...lines.map(([, name]) => name), ...FINAL_READS])
+      .intersection(new Set(stepsFor(setup, 'read')))
+    for (const actor of [...this.#processes.keys()] as Actor[]) {
+      for (const name of reads) await this.#take([actor, name])
+    }
   }
 
   async #start (name: string): Promise<Process> {
