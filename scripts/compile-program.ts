@@ -10,6 +10,8 @@ import { fileURLToPath } from 'node:url'
  * process exits
  */
 export async function compile (source: URL): Promise<string> {
+  // the compiled file is other code than its parent's, and they would share no results
+  process.env['GROUPCACHE_RELEASE'] ??= 'benchmark'
   const folder = mkdtempSync(fileURLToPath(new URL('../.tmp-', import.meta.url)))
   process.on('exit', () => { rmSync(folder, { recursive: true, force: true }) })
   const file = `${folder}/program.mjs`

@@ -126,7 +126,7 @@ export type { ClusterSecurity, ClusterSecurityInit }
 export async function createGroupcache (options?: GroupcacheOptions): Promise<StandaloneGroupcache> {
   const callers = callersOf(createGroupcache, CHECKED_CALLERS)
   const create = async (): Promise<StandaloneGroupcache> =>
-    (await import('./api/standalone-node.ts')).createGroupcache(options)
+    (await import('./api/standalone-node.ts')).createGroupcache(options, callers[0])
   return outside(() => createWithReloadCheck(callers, options, create))
 }
 

@@ -49,6 +49,8 @@ export interface Figures {
   steady: Latency
   deploy: Change
   kill: Change
+  /** Database queries per 1,000 requests, after a rolling restart of the same code, and after one of changed code. */
+  queriesAfter: { restart: number, deploy: number }
 }
 
 /** Counts the queries that the database gets. */
@@ -83,13 +85,20 @@ export async function measure (
   const figures: Figures[] = []
   for (const [i, shop] of shops.entries()) {
     report(`rolling restart and kill, shop ${i + 1} of ${shops.length}`)
+    const queriesAfter = async (): Promise<number> =>
+      (await throughput([shop], queries, { requests: COLD.requests * scale, seconds: Infinity }))[0]?.queries ?? NaN
+    const deploy = await during(shop, RATE, () => shop.replace(WORKERS))
+    const restart = await queriesAfter()
+    const kill = await during(shop, RATE, () => shop.killOne())
+    await shop.replace(WORKERS, 'changed')
     figures.push({
       cold: cold[i] as Throughput,
       warmUp: warmUp[i] as Throughput,
       warm: warm[i] as Throughput,
       steady: latency(steady[i] as Visits[]),
-      deploy: await during(shop, RATE, () => shop.replace(WORKERS)),
-      kill: await during(shop, RATE, () => shop.killOne())
+      deploy,
+      kill,
+      queriesAfter: { restart, deploy: await queriesAfter() }
     })
   }
   return figures

@@ -35,9 +35,13 @@ export class RunningShop {
     return new RunningShop(child, traffic({ name: settings.cluster, port, workers: settings.workers }), cacheServer)
   }
 
-  /** Replaces that many workers, one at a time. @returns the duration in milliseconds */
-  replace (count: number): Promise<number> {
-    return this.#timed({ replace: count })
+  /**
+   * Replaces that many workers, one at a time.
+   * @param release - stands for changed code
+   * @returns the duration in milliseconds
+   */
+  replace (count: number, release?: string): Promise<number> {
+    return this.#timed({ replace: count, release })
   }
 
   /** Kills a worker. @returns milliseconds until its replacement listens */

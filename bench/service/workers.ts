@@ -17,7 +17,7 @@ export interface ShopSettings extends CacheSettings {
   priority?: number
 }
 
-export type Order = { start: ShopSettings } | { replace: number } | 'kill one' | 'report'
+export type Order = { start: ShopSettings } | { replace: number, release?: string | undefined } | 'kill one' | 'report'
 export interface Done {
   /** The port that the shop listens at. */
   port: number
@@ -67,6 +67,7 @@ function primary (): void {
       if (settings.priority !== undefined) setPriority(settings.priority)
       await Promise.all(Array.from({ length: settings.workers }, (_, i) => start(i)))
     } else if (typeof order === 'object') {
+      if (order.release !== undefined) process.env['GROUPCACHE_RELEASE'] = order.release
       for (const [i, old] of workers.slice(0, order.replace).entries()) {
         await start(i)
         const ended = once(old, 'exit')

@@ -8,6 +8,10 @@ import type { CacheGroup } from '../group/cache-group.ts'
 import type { WaitOptions } from '../group/gets/batch.ts'
 import type { GetOptions, GetOrSetOptions, SetOptions, SignalOptions } from '../base/types/group.ts'
 
+/** The key of an option that makes a value a result: the dependencies on the versions of the code that has made it. */
+export const VERSIONS = Symbol.for('groupcache.versions')
+export type ResultOptions = SetOptions & { [VERSIONS]?: readonly string[] | undefined }
+
 export const SET_OPTIONS = ['ttl', 'tags', 'wait', 'signal'] as const
 
 /** @throws the reason of a signal that is aborted already */
@@ -28,11 +32,12 @@ export function waitOptions (
 
 /** Takes the ttl and tags of a value that is set from the options. Only the group's ttl is spread. */
 export function valueOptions<V> (
-  group: CacheGroup<V>, key: string, { ttl, tags }: SetOptions
+  group: CacheGroup<V>, key: string, { ttl, tags, [VERSIONS]: versions }: ResultOptions
 ): { ttl: number, tags: string[] } {
+  const own = group.ownDependencies(key)
   return {
     ttl: ttl === undefined ? jittered(group.defaultTtl(key), group.host.random()) : givenTtl(ttl),
-    tags: limitedTags(group.name, tagsOption('tags', tags), group.ownDependencies(key))
+    tags: limitedTags(group.name, tagsOption('tags', tags), versions === undefined ? own : [...own, ...versions])
   }
 }
 

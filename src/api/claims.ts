@@ -23,23 +23,24 @@ interface ClaimHost {
  * @param isExclusive - false: as the turn of a closure, the claim moves on when its owner or its holder stalls
  */
 export async function claim<V> (
-  group: CacheGroup<V>, host: ClaimHost, key: string, options?: GetOptions, report?: GetReport, isExclusive = true
+  group: CacheGroup<V>, host: ClaimHost, key: string, options?: GetOptions, report: GetReport = {},
+  isExclusive = true
 ): Promise<{ value: V } | Claim<V>> {
   key = storedKey(key, group)
   const wait = waitOptions(options)
   group.checkOpen()
   host.onMake()
   const now = group.clock.now()
-  const isCounted = report?.counted !== 'nothing'
-  const held = group.unstoredValue(key) ?? group.memory.describe(group.memory.resolve(key, now, false), now, 'fresh')
+  const isCounted = report.counted !== 'nothing'
+  const held = group.unstoredValue(key) ?? group.memory.describe(group.memory.resolve(key, now, true), now, 'fresh')
   if (typeof held === 'object' && held.ttl > 0) {
-    const value = isCounted ? group.reader.lookUp(key, now, currentDependencies()) : peekOrMiss(group, key)
+    const value = isCounted ? group.reader.lookUp(key, now, currentDependencies(), true) : peekOrMiss(group, key, true)
     if (value !== MISS) return { value }
   } else if (isCounted) group.counts.gets++
   let granted: Claim<V> | undefined
   const isOfWrite = isInWrite(host)
   const caller = new MakerCaller()
-  const hold = (turn: Turn): void => { granted = claimOf(group, host, key, turn, isOfWrite, caller) }
+  const hold = (turn: Turn): void => { granted = claimOf(group, host, key, turn, isOfWrite, caller, report) }
   const batch = new Batch(group.reader, [key], 'value', report, isExclusive ? { purpose: 'lock', hold } : { hold })
   const value = await batch.run(wait, now) as V
   // such claims of one process share a get, whose turn only one of them has
@@ -47,7 +48,8 @@ export async function claim<V> (
 }
 
 function claimOf<V> (
-  group: CacheGroup<V>, host: ClaimHost, key: string, turn: Turn, isOfWrite: boolean, caller: MakerCaller
+  group: CacheGroup<V>, host: ClaimHost, key: string, turn: Turn, isOfWrite: boolean, caller: MakerCaller,
+  report: GetReport
 ): Claim<V> {
   const { encoder, clock, settings, reads } = group
   let isOver = false
@@ -67,6 +69,7 @@ function claimOf<V> (
       const bytes = encoder.encode(key, value)
       const made = { bytes, ...valueOptions(group, key, options), format: encoder.formatOf(bytes) }
       noteWritten(reads, made.tags)
+      group.versions.noteVariant(report.key ?? key, made.ttl)
       if (made.ttl < 0) release()
       // the value may have been made from uncommitted rows, or through another request's connection
       if (isOfWrite || isInWrite(host) || caller.isInLateCall || new MakerCaller().isInLateCall) release()

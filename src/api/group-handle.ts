@@ -7,7 +7,7 @@ import { currentDependencies, noteWritten } from '../group/tags/dependencies.ts'
 import { limitedTags } from '../group/tags/limit.ts'
 import { KeyListing } from '../group/gets/list-keys.ts'
 import { ageOf, locate } from '../group/gets/locate.ts'
-import { peek } from '../group/gets/peek.ts'
+import { peek, peekOrMiss } from '../group/gets/peek.ts'
 import { jittered } from '../group/loads/load-run.ts'
 import { MISS } from '../memory/group-memory.ts'
 import { untilAborted } from '../util/abort-signal.ts'
@@ -25,6 +25,7 @@ import { claim } from './claims.ts'
 import { getEntry, has } from './freshness.ts'
 import { checkCallKey, isCallKey, spellingsOf } from './memoize-key.ts'
 import { OpenSpellings } from './open-spellings.ts'
+import { makeWithVersions } from './made-versions.ts'
 import { setMany } from './set-many.ts'
 import { touch } from './touch.ts'
 import { getUnshared } from './uncached.ts'
@@ -86,8 +87,9 @@ export class GroupHandle<V> implements Group<V> {
     get: async (key: string, counted: Counted): Promise<V> => {
       if (counted === 'get') return this.#getReported(key, undefined, { counted })
       const { reader, clock } = this.#group
-      return this.peek(key) ?? await new Batch(reader, [storedKey(key, this.#group)], 'value', { counted })
-        .run(undefined, clock.now()) as V
+      key = storedKey(key, this.#group)
+      const held = peekOrMiss(this.#group, key, true)
+      return held === MISS ? await new Batch(reader, [key], 'value', { counted }).run(undefined, clock.now()) as V : held
     },
     claim: (key: string, options?: GetOptions) => claim(this.#group, this.#host, key, options, { counted: 'nothing' }),
     /** A claim that waits for no stalled member. Its value must not be undefined. */
@@ -111,6 +113,9 @@ export class GroupHandle<V> implements Group<V> {
       setMany(this.#group, this.#spellings, this.#set.bind(this), entries, {}, optionsOf),
     /** Shortens the ttl of a value that an integration has loaded. */
     jitter: (ttl: number): number => jittered(ttl, this.#group.host.random()),
+    /** Call this before a read whose miss {@link makeWithVersions} follows. */
+    noteMaker: (): void => { this.#group.versions.noteMaker() },
+    makeWithVersions: <T>(make: () => T | Promise<T>) => makeWithVersions(this.#group, make),
     countMiss: (): void => { this.#group.times.emptyGets++ }
   }
 
@@ -237,6 +242,7 @@ export class GroupHandle<V> implements Group<V> {
     const wait = waitOptions(options, ['ttl', 'tags', 'context'])
     const context = contextOption(options?.context)
     group.noteClosure()
+    group.versions.noteMaker()
     const makerOf = (): Maker<V> => {
       const run = context === 'none' ? guardScopes(load) : load
       const make: Maker<V>['make'] = loadContext => run(loadContext)
@@ -311,7 +317,7 @@ export class GroupHandle<V> implements Group<V> {
       bytes = encoder.encode(key, value)
     } catch (refusal) {
       // the old value must not be served in place of the refused one
-      await this.#remove([this.#removalOf([key])], { signal: options.signal })
+      await this.#removeKeys([key], { signal: options.signal })
         .catch((err: unknown) => { this.#group.host.log('the key of a refused value was not removed - %e', err) })
       throw refusal
     }

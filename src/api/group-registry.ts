@@ -9,7 +9,8 @@ import { groupSettings, type GroupSettings, type MemoizedFunction } from '../gro
 import { HTTP_SERVER_GROUPS } from '../util/constants.ts'
 import { DuplicateGroupError } from '../base/errors.ts'
 import { GroupHandle } from './group-handle.ts'
-import { defaultVersionOf, isNext } from './memoize-version.ts'
+import { isNext } from './next-build.ts'
+import { HAS_BUILT_IN_LOADER, type Release } from './release.ts'
 import { Verifier } from './verifier.ts'
 import { nameOption } from '../base/validation.ts'
 import { deduplicated, warn } from '../util/warnings.ts'
@@ -25,6 +26,7 @@ import type { NodeContext } from '../cluster/node-context.ts'
 /** The parts of a node that its groups use. */
 interface NodeParts extends Pick<NodeContext, 'events' | 'clock' | 'random' | 'log'> {
   settings: Settings
+  release: Release
   groups: Groups<CacheGroup<unknown>>
   memory: NodeMemory
   cluster: Cluster
@@ -55,11 +57,13 @@ export class GroupRegistry {
 
   /** See Groupcache.group. */
   open<V> (name: string, options?: GroupOptions<V>, memoized?: MemoizedFunction<V>): GroupHandle<V> {
-    const { groups, memory } = this.#node
+    const { groups, memory, release } = this.#node
     nameOption('group name', name)
     const settings = groupSettings(options === undefined ? {} : options, this.#node.settings.classes)
     settings.memoized = memoized
-    settings.version ??= this.#node.settings.release ?? (memoized && defaultVersionOf(memoized.source))
+    settings.isVersionGiven = settings.version !== undefined || release.isGiven
+    const hasRelease = release.isGiven || !(HAS_BUILT_IN_LOADER in (options ?? {}))
+    if (hasRelease) settings.version ??= release.versionOf(memoized?.source)
     if (memoized !== undefined) Object.assign(settings, { source: memoized.source, privateKeys: true })
     const isOnlyNamed = options === undefined || Object.values(options).every(value => value === undefined)
     const existing = groups.get(name) as CacheGroup<V> | undefined
@@ -80,7 +84,10 @@ export class GroupRegistry {
 
   readonly #onRing = (): void => {
     this.#compareSettings()
-    for (const group of this.#node.groups.values()) this.#adoptPrivacy(group)
+    for (const group of this.#node.groups.values()) {
+      this.#adoptPrivacy(group)
+      group.memory.recheckVersions()
+    }
   }
 
   /**
@@ -158,6 +165,7 @@ export class GroupRegistry {
     if (options.maxBytes !== undefined) memory.reserve(name, settings.maxBytes)
     else if (replacesAll) memory.reserve(name)
     const given = Object.entries(settings).filter(([option]) => options[option as keyof GroupOptions<V>] !== undefined)
+    if (options.version !== undefined) given.push(['isVersionGiven', true])
     if (options.classes !== undefined) given.push(['codec', settings.codec], ['clone', settings.clone])
     group.reconfigure(replacesAll ? settings : { ...group.settings, ...Object.fromEntries(given) })
     cluster.reconfigured(name, isFirst ? settings.source : undefined)

@@ -41,9 +41,8 @@ const OPTIONS = {
   enabled: value => booleanOption('enabled', value, true),
   weight: weightOption,
   zone: zoneOption,
-  release: value => value === undefined
-    ? versionOption('GROUPCACHE_RELEASE', process.env.GROUPCACHE_RELEASE || undefined)
-    : versionOption('release', value),
+  /** undefined = a digest of the application's code */
+  release: releaseOption,
   context: value => value === undefined
     ? undefined
     : value === 'none' ? value : refuse('context', '"none", because only a function can have "caller"', value),
@@ -134,6 +133,15 @@ function clusterOption (cluster: unknown = DEFAULT_CLUSTER): string {
   // env files leave these in a value, and a member that has them would form a cluster of its own
   if (/^\s|\s$|^["'].*["']$/.test(name)) refuse('cluster', 'a name without whitespace or quotes around it', name)
   return name
+}
+
+function releaseOption (release: unknown): string | false | undefined {
+  const { GROUPCACHE_RELEASE = '' } = process.env
+  // the environment and the command line have only strings
+  const given = release === undefined ? GROUPCACHE_RELEASE || undefined : release
+  return given === false || given === 'false'
+    ? false
+    : versionOption(release === undefined ? 'GROUPCACHE_RELEASE' : 'release', given)
 }
 
 function zoneOption (zone: unknown): string | undefined {

@@ -17,6 +17,7 @@ import {
 import { parseAddresses } from '../transport/port-ranges.ts'
 import { newsTopicOf } from '../rpc/news-topic.ts'
 import { secureCluster } from '../transport/cluster-security.ts'
+import { withCodeDigest } from './release.ts'
 import { settingsOf, INIT_OPTIONS } from './settings.ts'
 import { StandaloneService, type StandaloneComponents } from './standalone-service.ts'
 import { functionOption, optionsObject, refuse } from '../base/validation.ts'
@@ -39,8 +40,10 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 const OWN_PORT = { exclusive: true } as object
 
 /** See index.ts. */
-export async function createGroupcache (options: GroupcacheOptions = {}): Promise<StandaloneGroupcache> {
-  const { listen, announce, privateKey, secret, allow, metrics, ...init } = optionsObject(
+export async function createGroupcache (
+  options: GroupcacheOptions = {}, caller?: NodeJS.CallSite
+): Promise<StandaloneGroupcache> {
+  const { listen, announce, privateKey, secret, allow, metrics, ...given } = optionsObject(
     'options',
     options,
     [...INIT_OPTIONS, 'listen', 'announce', 'privateKey', 'secret', 'allow', 'metrics']
@@ -51,6 +54,7 @@ export async function createGroupcache (options: GroupcacheOptions = {}): Promis
     announce: (addressesOption('announce', announce) ?? []).map(text => String(parseAddress(text, 'announce')))
   }
   const transport = tcp({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0, listenOpts: OWN_PORT })
+  const init = withCodeDigest(given, caller)
   const cache = await buildStandalone({ init, addresses, ranges, transport, privateKey, secret, allow, metrics })
   if (addresses.listen.length > 0 || init.discovery?.length !== 0) await requireNetwork('listen and discovery')
   await cache.start()

@@ -1,11 +1,11 @@
-// The two halves of a get, each without the other: to look a value up without making it, and to make a value without
-// sharing it. Write scopes and `verify` use them.
+// Makes a value without sharing it, for write scopes, `verify` and the calls that the cache cannot vouch for.
 
 import { TimeoutError } from '@libp2p/interface'
 import { groupDependency, groupId, keyDependency } from '../base/dependencies.ts'
 import { LoadError } from '../base/errors.ts'
-import { isValidKey, lifetime, tagsOption } from '../base/validation.ts'
+import { lifetime, tagsOption } from '../base/validation.ts'
 import { plainKey } from '../base/variants.ts'
+import { findCached } from '../group/gets/find-cached.ts'
 import { currentDependencies, hasTags, noteRead } from '../group/tags/dependencies.ts'
 import { MISS } from '../memory/group-memory.ts'
 import { untilAborted } from '../util/abort-signal.ts'
@@ -16,42 +16,8 @@ import type { LoadContext } from '../base/types/group.ts'
 import type { WaitOptions } from '../group/gets/batch.ts'
 import type { GroupState } from '../group/group-state.ts'
 import type { Maker } from '../group/turns/offer.ts'
-import type { Doubt } from '../group/uncached-calls.ts'
 import type { Content } from '../memory/types.ts'
-
-/** Milliseconds that the owner has to answer. */
-const LOOK_UP_TIMEOUT = 1_000
-
-/**
- * The fresh value that this member or the key's owner holds. An owner that cannot be asked counts as a miss, and so
- * does an answer that may be older than a write of this process.
- */
-export async function findCached<V> (group: GroupState<V>, key: string): Promise<Content | undefined> {
-  const found = await findAnyVersion(group, key)
-  const variant = found && group.versions.variantFor(key, found.tags, true)
-  if (variant === undefined) return found
-  return isValidKey(variant) ? findCached(group, variant) : undefined
-}
-
-/** As {@link findCached}, whichever version has made the value. */
-export async function findAnyVersion<V> (group: GroupState<V>, key: string): Promise<Content | undefined> {
-  const { name, memory, clock, peers, encoder, host } = group
-  const unstored = group.unstoredValue(key)
-  if (unstored !== undefined) return unstored !== 'overtaken' && unstored.ttl > 0 ? unstored : undefined
-  const held = memory.peek(key, clock.now(), 'fresh')
-  const owner = group.remoteOwner(key)
-  if (held !== undefined || owner === undefined) return held
-  const earlier = peers.openWrites.earlierRemovals()
-  try {
-    const value = await peers.network.peer(owner).fetch(name, key, 'cached get', { timeout: LOOK_UP_TIMEOUT })
-    const isFresh = value !== undefined && value.ttl > 0 && !group.hasExpired(value)
-    const isCurrent = isFresh && earlier?.untilApplied(owner, name, key, value.tags) === undefined
-    return isCurrent && encoder.isReadable(value.format, value.bytes) ? value : undefined
-  } catch (err) {
-    host.log('the owner did not say whether it has a value - %e', err)
-    return undefined
-  }
-}
+import type { Doubt } from '../group/uncached-calls.ts'
 
 /**
  * Runs a maker in the current async context, and stores nothing. A load that uses the result still inherits its tags.

@@ -55,6 +55,8 @@ export class GroupRing {
   private wereFillsForbidden = false
   private wasSource = false
   private hadMixedVersions = false
+  private makerVersions: readonly string[] = []
+  private areVariantsElsewhere = false
   private loaderVersions: readonly string[] = []
 
   constructor (view: RingSource, group: string) {
@@ -119,6 +121,17 @@ export class GroupRing {
   get versions (): readonly string[] {
     if (this.version !== this.view.version) this.update()
     return this.loaderVersions
+  }
+
+  /** See {@link KeyOwners.runningVersions}. */
+  get runningVersions (): readonly string[] {
+    return this.versions.length > 0 ? this.versions : this.makerVersions
+  }
+
+  /** See {@link KeyOwners.hasVariants}. */
+  get hasVariants (): boolean {
+    if (this.version !== this.view.version) this.update()
+    return this.areVariantsElsewhere
   }
 
   /** See {@link KeyOwners.hasMixedVersions}. */
@@ -277,6 +290,8 @@ export class GroupRing {
     this.wereFillsForbidden ||= !all.every(allowFills)
     this.wasSource ||= [...all, ...adopted].some(terms => terms?.isSource)
     this.loaderVersions = [...new Set(loaders.map(terms => terms?.version ?? ''))].sort()
+    this.makerVersions = [...new Set(all.flatMap(terms => terms?.version || []))].sort()
+    this.areVariantsElsewhere = all.slice(1).some(terms => terms?.hasVariants)
     this.hadMixedVersions ||= this.loaderVersions.length > 1
     if (loaders.length > 0) this.lastMemoized = loaders.find(terms => terms?.memoized)?.memoized
     else this.lastMemoized ??= adopted[0]?.memoized

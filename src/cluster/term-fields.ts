@@ -83,7 +83,8 @@ const FIELDS: readonly Field[] = [
   {
     write: ({ version }) => version ?? '',
     read: version => version === '' ? {} : { version }
-  }
+  },
+  flag('hasVariants', 'v')
 ]
 
 /** Leaves out the defaults at the end. @returns '' if all fields are defaults */

@@ -158,6 +158,7 @@ export class GroupState<V> {
       keepsExpired: () => this.readsPrevious || this.ring.readsPrevious,
       onOutlived: (hash, until) => { if (!this.hasLoader) peers.evicted.add(name, hash, until, host.clock.now()) },
       variantFor: (key, versions, canMake) => this.versions.variantFor(key, versions, canMake),
+      isUnusable: versions => this.versions.isUnusable(versions),
       onSource: dependency => {
         const id = sourceOf(dependency) as string
         this.dependents.add(id, this)

@@ -54,6 +54,8 @@ export interface GroupSettings<V> {
   /** The option `ttl` was given. */
   hasTtl: boolean
   version: string | undefined
+  /** The application has named the version or the release. */
+  isVersionGiven?: boolean
   staleWhileRevalidate: number | StaleFor<V>
   staleIfError: number | StaleFor<V>
   errorTtl: number

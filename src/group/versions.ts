@@ -2,7 +2,8 @@
 // it seeks its own. See docs/internals/dependencies.md.
 
 import { groupId, kindOf, sourceOf, versionDependency, versionOf } from '../base/dependencies.ts'
-import { isVariant, variantOf } from '../base/variants.ts'
+import { isVariant, suffixOf, variantOf } from '../base/variants.ts'
+import { DEFAULT_TTL, UNSET_TTL } from '../util/constants.ts'
 import { hash32 } from '../util/hash32.ts'
 import type { GroupMemory } from '../memory/group-memory.ts'
 import type { Clock } from '../util/clock.ts'
@@ -10,13 +11,13 @@ import type { KeyOwners, Peers } from './peers.ts'
 
 interface VersionedGroup {
   readonly name: string
-  readonly settings: { readonly version: string | undefined }
+  readonly settings: { readonly version: string | undefined, readonly isVersionGiven?: boolean }
+  readonly host: { readonly onTerms?: (() => void) | undefined }
   readonly peers: Pick<Peers, 'groupsById'>
   readonly ring: KeyOwners
   readonly clock: Clock
   readonly memory: Pick<GroupMemory<unknown>, 'resolve'>
   readonly hasLoader: boolean
-  readonly isReadThrough: boolean
   readonly holdsResults: boolean
 }
 
@@ -28,6 +29,10 @@ export function digestOfVersion (version: string | undefined): string {
 export class Versions {
   /** A value has been refused, so there may be variants. */
   hasRefused = false
+  /** This process makes results with closures or `wrap()`, so it announces its version as a loader does. */
+  hasMaker = false
+  /** While this process knows of a variant of its version: the suffix of the latest, and when the last one expires. */
+  #variants: { readonly suffix: string, readonly until: number } | undefined
   readonly #group: VersionedGroup
   readonly #id: string
   readonly #openedAt: number
@@ -56,12 +61,53 @@ export class Versions {
     return this.own ?? (this.#group.hasLoader ? undefined : this.#unversioned)
   }
 
-  /**
-   * Whether a result of this group keeps a version that it has inherited. Nobody checks those of a loader's result, and
-   * this process would refuse its own result for a function that it has only read by key.
-   */
+  /** This process would refuse its own result for the version of a function that it has only read by key. */
   inherits (dependency: string): boolean {
-    return !this.#group.isReadThrough && dependency === this.#ownOf(sourceOf(dependency) as string)
+    return dependency === this.#ownOf(sourceOf(dependency) as string)
+  }
+
+  noteMaker (): void {
+    if (this.hasMaker) return
+    this.hasMaker = true
+    this.#group.host.onTerms?.()
+  }
+
+  /** Whether some running member may use the results that have one version of this group. */
+  isRunning (dependency: string): boolean {
+    const { runningVersions } = this.#group.ring
+    return dependency === this.own || dependency === this.#unversioned || runningVersions.length === 0 ||
+      runningVersions.includes(digestOfVersion(versionOf(dependency)))
+  }
+
+  /** Whether no running member can use a value with these versions, as far as this member has their groups. */
+  isUnusable (versions: readonly string[]): boolean {
+    const { groupsById } = this.#group.peers
+    return versions.some(each => groupsById.get(sourceOf(each) as string)?.versions.isRunning(each) === false)
+  }
+
+  /** See {@link GroupTerms.hasVariants}. */
+  get hasVariants (): boolean {
+    return this.#variants !== undefined
+  }
+
+  /** Call this for each value that this process has made or accepted, if its key may be a variant. */
+  noteVariant (key: string, ttl: number): void {
+    if (!isVariant(key) || ttl <= 0) return
+    const before = this.#variants
+    const until = this.#group.clock.now() + (ttl === UNSET_TTL ? DEFAULT_TTL : ttl)
+    this.#variants = { suffix: suffixOf(key), until: Math.max(until, before?.until ?? 0) }
+    if (before === undefined) this.#group.host.onTerms?.()
+  }
+
+  /** Where this version may have a value of a key that is free; undefined if no member knows of any variant. */
+  likelyVariantOf (key: string): string | undefined {
+    const { clock, host, ring, settings } = this.#group
+    if (this.#variants !== undefined && clock.now() >= this.#variants.until) {
+      this.#variants = undefined
+      host.onTerms?.()
+    }
+    if ((this.#variants === undefined && !ring.hasVariants) || isVariant(key)) return undefined
+    return this.#variants === undefined ? variantOf(key, digestOfVersion(settings.version)) : key + this.#variants.suffix
   }
 
   /** Whether anything suggests that a key has a value of another version. */
@@ -97,14 +143,22 @@ export class Versions {
     if (tags.length === 0 || (tags.length === 1 && tags[0] === (own ?? this.#unversioned))) return undefined
     const runs = group.hasLoader || (canMake && group.ring.versions.length === 0)
     let wanted: string | undefined
+    let hasOtherInner = false
     for (const tag of tags) {
       if (tag === own || tag === this.#unversioned || kindOf(tag) !== 'version') continue
       const id = sourceOf(tag) as string
       if (id === this.#id) wanted = runs ? digestOfVersion(group.settings.version) : this.#wantedByKey(key, tag)
-      else if (runs && !group.isReadThrough && tag !== this.#ownOf(id)) wanted ??= this.#ownOf(id) ?? id
+      else hasOtherInner ||= runs && tag !== this.#ownOf(id)
     }
+    if (hasOtherInner) wanted ??= this.#ownInPlaceOf(tags)
     this.hasRefused ||= wanted !== undefined
     return wanted === undefined ? undefined : variantOf(key, wanted)
+  }
+
+  /** Names this process's versions of all groups in a value. Naming only one would add a variant at each deploy. */
+  #ownInPlaceOf (tags: readonly string[]): string {
+    const ids = tags.filter(tag => kindOf(tag) === 'version').map(tag => sourceOf(tag) as string)
+    return ids.sort().map(id => this.#ownOf(id) ?? id).join()
   }
 
   /**
@@ -112,11 +166,13 @@ export class Versions {
    * no say in who loads a variant, so it takes whatever it finds there.
    */
   #wantedByKey (key: string, found: string): string | undefined {
-    const { ring: { versions, memoized }, settings: { version } } = this.#group
-    const own = digestOfVersion(version)
+    const { ring: { versions, runningVersions, memoized }, settings: { version, isVersionGiven } } = this.#group
     if (isVariant(key)) return undefined
-    if (version !== undefined && (versions.length === 0 ? memoized === undefined : versions.includes(own))) return own
-    return versions.includes(digestOfVersion(versionOf(found))) ? undefined : versions[0]
+    const own = digestOfVersion(version)
+    // the digest of another application's code says nothing about the results that its reader wants
+    const others = isVersionGiven === true ? versions : runningVersions
+    if (version !== undefined && (others.length === 0 ? memoized === undefined : others.includes(own))) return own
+    return others.includes(digestOfVersion(versionOf(found))) ? undefined : others[0]
   }
 
   #ownOf (id: string): string | undefined {

@@ -35,6 +35,8 @@ export interface MemberRecord {
   readonly pendingWeight?: string | undefined
   /** The part of the network that the member runs in, as the user named it. */
   readonly zone?: string
+  /** The release of the member's application, for display. */
+  readonly release?: string
   /** The same for all processes of one machine. */
   readonly machine?: string
   /** Host and pid of a member without a name, for display. */
@@ -66,6 +68,7 @@ const METADATA = {
   adopted: MAX_RECORD_BYTES,
   pendingWeight: MAX_NAME_BYTES,
   zone: MAX_NAME_BYTES,
+  release: MAX_NAME_BYTES,
   machine: MAX_NAME_BYTES,
   label: MAX_NAME_BYTES,
   lease: MAX_NAME_BYTES,

@@ -19,11 +19,12 @@ import { COPY, DELIVERED, FALLBACK, NEW, NONE, PROVEN, REPLICA, type EntryTable 
 import { Expiry, type ExpiryInit } from './expiry.ts'
 import { GhostTable, MAX_USES } from './ghost-table.ts'
 import { EVICTED, EXPIRED, EndHistory, type Cause } from './history.ts'
+import { UnusableResults, type IsUnusable } from './unusable-results.ts'
 import type { NodeMemory } from './node-memory.ts'
 import type { MemorySettings } from './types.ts'
 import type { Clock } from '../util/clock.ts'
 
-/** What may be dropped to make room. Expired values, unread decoded values and delivered values always may. */
+/** What may be dropped to make room. Expired and unusable values, unread decoded values and delivered values always may. */
 export type Victims = 'unneeded' | 'replicas' | 'any'
 
 /** As in groupcache: in a full cache, copies give way once they take more than this part of what owned values take. */
@@ -62,6 +63,7 @@ const OTHERS = [PROVEN, ...HOT]
 export interface EvictionInit extends ExpiryInit {
   /** Called for each owned or moving value that is evicted. */
   onDropped?: ((key: string, freshUntil: number) => void) | undefined
+  isUnusable?: IsUnusable | undefined
 }
 
 /** The eviction state of one group. */
@@ -73,6 +75,7 @@ export class Eviction<V> {
   readonly table: EntryTable<V>
   readonly expiry: Expiry
   readonly history: EndHistory
+  readonly unusable: UnusableResults
   private readonly clock: Clock
   private readonly node: NodeMemory
   private readonly onDropped: EvictionInit['onDropped']
@@ -96,6 +99,7 @@ export class Eviction<V> {
     this.node = node
     this.clock = init.clock
     this.onDropped = init.onDropped
+    this.unusable = new UnusableResults(table, init.isUnusable)
     this.history = new EndHistory(node, () => this.capacity)
     this.expiry = new Expiry(table, init, slot => {
       this.noteEnd(slot, EXPIRED, table.freshUntil[slot])
@@ -163,6 +167,7 @@ export class Eviction<V> {
     const previous = table.slotOf(this.lastArrival)
     if (table.list[previous] === NEW) table.touch(slot, previous)
     this.lastArrival = table.idOf(slot)
+    this.unusable.recheck()
   }
 
   use (slot: number): void {
@@ -271,7 +276,7 @@ export class Eviction<V> {
     let hotExcess = 0
     let newExcess = 0
     for (const group of groups) {
-      if (group.dropUnreadDecoded()) return true
+      if (group.dropUnusable() || group.dropUnreadDecoded()) return true
       const { mainBytes } = group
       hotExcess += group.hotBytes - HOT_SHARE * mainBytes
       newExcess += (group.table.bytesIn[NEW] as number) - group.ghosts.newShare * mainBytes
@@ -324,6 +329,12 @@ export class Eviction<V> {
       ;(table.chances[slot] as number)--
       table.touch(slot)
     }
+  }
+
+  private dropUnusable (): boolean {
+    const slot = this.unusable.findNext(this.pinned)
+    if (slot !== NONE) this.evict(slot, false)
+    return slot !== NONE
   }
 
   /** Checks a few decoded values, further ones on each call, and drops one that was not read again recently. */

@@ -111,6 +111,11 @@ export class GroupMemory<V> {
     this.eviction.makeRoom(0)
   }
 
+  /** See {@link UnusableResults.recheck}. */
+  recheckVersions (): void {
+    this.eviction.unusable.recheck()
+  }
+
   /** Frees all values and leaves the process's memory limit. Values that are still on their way find no room. */
   close (): void {
     this.clear()

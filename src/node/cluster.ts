@@ -48,7 +48,7 @@ const PROBE_SHARE = 0.4
 interface ClusterHost extends Pick<
   ClusterContext,
   'components' | 'settings' | 'displayName' | 'groups' | 'events' | 'clock' | 'random' | 'log' | 'warn' | 'mayJoin' |
-  'warnOfWrite' | 'maxWriteWait'
+  'warnOfWrite' | 'maxWriteWait' | 'release'
 > {
   /** The application that this process runs; undefined if the user named the cluster. */
   readonly application: string | undefined
@@ -326,7 +326,7 @@ export class Cluster {
   }
 }
 
-function firstRecordOf ({ components, settings, application, displayName }: ClusterHost): MemberRecord {
+function firstRecordOf ({ components, settings, application, release, displayName }: ClusterHost): MemberRecord {
   const { name, enabled, weight, zone, store, membership } = settings
   const id = components.peerId.toString()
   return {
@@ -348,6 +348,7 @@ function firstRecordOf ({ components, settings, application, displayName }: Clus
       app: membership === 'manual' ? undefined : application,
       enabled: enabled ? undefined : 'false',
       zone,
+      release: release.versionOf(),
       thread: isMainThread ? undefined : String(threadId),
       label: name === undefined ? displayName : undefined
     })

@@ -53,6 +53,7 @@ export function valuesOfMember (core: RingCore, { hasSearched, ...folder }: Memb
         group.memory.put(value.key, { ...value, ttl }, now, 'owned')
         group.takenOver++
       }
+      group?.memory.recheckVersions()
       // a group that was only asked for by name may still be given its codec
       return current.length === 0 || readable.length > 0 || groups.get(name)?.isOnlyNamed === true
     }

@@ -181,6 +181,10 @@ export class Monitor {
     return this.#node.cluster().view.ring.shares()
   }
 
+  releaseOf (id: string): string | undefined {
+    return this.#node.cluster().view.releaseOf(id)
+  }
+
   /** The removals of a tag or of a whole group that this node has heard of, the latest first. */
   wideRemovals (): WideRemoval[] {
     return this.#node.cluster().core.coherence.removalLog.wide(Infinity)

@@ -32,7 +32,7 @@ describe('members of the last release and of today', function () {
 
   before(async function () {
     if (!hasReleased()) this.skip()
-    create = { released: (await importReleased()).createGroupcache, new: createGroupcache }
+    create = { released: (await importReleased()).createGroupcache, new: options => createGroupcache({ release: false, ...options }) }
   })
   beforeEach(() => {
     cluster = randomUUID()

@@ -1,6 +1,8 @@
 // A result is used only by the code that made it.
 
 import { expect } from 'chai'
+import { Keyv } from 'keyv'
+import { KeyvGroupcache, wrap } from '../../src/integrations/keyv/index.ts'
 import { rejection } from '../support/thrown.ts'
 import { startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.ts'
 import { sleep } from '../support/virtual-time.ts'
@@ -18,7 +20,7 @@ const WAYS: Record<string, Open> = {
     return { group, get: key => group.get(key) }
   },
   loadMany (cache, make, options) {
-    const group = cache.group<string>('g', { ...options, loadMany: keys => keys.map(key => make(key)) })
+    const group = cache.group<string>('g', { ...options, loadMany: keys => Promise.all(keys.map(async key => make(key))) })
     return { group, get: key => group.get(key) }
   },
   getOrSet (cache, make, options) {
@@ -29,6 +31,12 @@ const WAYS: Record<string, Open> = {
     const fn = cache.memoize('g', (key: string) => make(key), { ...options as object, key: key => key })
     return { group: fn.group, get: key => fn(key) }
   }
+}
+
+const openWrap: Open = (cache, make, options) => {
+  const store = new KeyvGroupcache(cache, { group: 'g', version: options?.version, maxBytes: options?.maxBytes })
+  const keyv = new Keyv({ store })
+  return { group: store.group as Group<string>, get: key => wrap(keyv, key, () => make(key), { ttl: options?.ttl }) }
 }
 
 describe('versions', () => {
@@ -104,6 +112,96 @@ describe('versions', () => {
       expect([await group.has(theirs), await group.has(ours), runs]).to.deep.equal([false, true, 2])
     })
   }
+
+  for (const [way, open] of Object.entries({ ...WAYS, wrap: openWrap })) {
+    it(`load each result once, also after the other version's have expired, and in a later process: ${way}`, async () => {
+      cluster = await startCluster<Name>(['old', 'new'], name => ({ release: name === 'old' ? 1 : 2 }))
+      const old = open(cluster.member('old'), maker('old'), { ttl: '1m', hot: false })
+      const next = open(cluster.member('new'), maker('new'), { ttl: '1m', hot: false })
+      await sleep(500)
+      await getAll(old)
+      await sleep(40_000)
+      expect([await getAll(next), await getAll(old)]).to.deep.equal([madeBy('new'), madeBy('old')])
+      await cluster.stop('old')
+      await sleep(25_000)
+      await cluster.add('worker')
+      const later = open(cluster.member('worker'), maker('new'), { ttl: '1m', hot: false })
+      await sleep(2_000)
+      await later.get('k1')
+      for (const reader of [next, later]) expect(await getAll(reader)).to.deep.equal(madeBy('new'))
+      expect(runs).to.equal(2 * KEYS.length)
+    })
+
+    it(`that no running member has make room first: ${way}`, async () => {
+      const keys = Array.from({ length: 60 }, (_, i) => `k${i}`)
+      cluster = await startCluster<Name>(['old', 'new'], name => ({ release: name }))
+      const read = async (name: Name, reader: Reader): Promise<void> => {
+        for (let round = 0; round < 5; round++) for (const key of keys) expect(await reader.get(key)).to.include(name)
+      }
+      const openAt = (name: Name): Reader =>
+        open(cluster.member(name), key => maker(name)(key).padEnd(2_000), { maxBytes: 200_000 })
+      await read('old', openAt('old'))
+      const next = openAt('new')
+      await sleep(2_000)
+      await cluster.stop('old')
+      await read('new', next)
+      expect(runs).to.equal(2 * keys.length)
+    })
+
+    it(`of what a result has read count, although its own stays: ${way}`, async () => {
+      cluster = await startCluster<Name>(['old', 'new'], name => ({ release: name }))
+      const [old, next] = (['old', 'new'] as const).map(name => {
+        const cache = cluster.member(name)
+        const inner = cache.memoize('inner', (key: string) => `${key} ${name}`)
+        const between = cache.group<string>('between', { version: 1, load: key => inner(key) })
+        return open(cache, key => { runs++; return between.get(key) as never }, { version: 1 })
+      }) as [Reader, Reader]
+      await sleep(500)
+      for (let round = 0; round < 3; round++) {
+        const found = []
+        for (const reader of [old, next]) found.push(await getAll(reader))
+        expect(found).to.deep.equal([madeBy('old'), madeBy('new')])
+      }
+      expect(runs).to.equal(2 * KEYS.length)
+    })
+  }
+
+  it('of wrap() stay with a renewed value, and leave a value that was set alone', async () => {
+    cluster = await startCluster<Name>(['old', 'new'], name => ({ release: name }))
+    const [old, next] = cluster.names.map(name => new Keyv({ store: new KeyvGroupcache(cluster.member(name)) })) as [Keyv, Keyv]
+    await old.set('cart', 'full')
+    for (const made of ['old', 'renewed']) {
+      await wrap(old, 'page', () => made, { ttl: '1m', refreshThreshold: '2m', context: 'caller' })
+    }
+    expect([await old.get('page'), await wrap(next, 'page', () => 'new'), await wrap(next, 'cart', () => 'empty')])
+      .to.deep.equal(['renewed', 'new', 'full'])
+  })
+
+  it('of a running member\'s closures are given to a reader without them', async () => {
+    const [old, next] = await openBoth(WAYS['getOrSet'] as Open)
+    const worker = cluster.member('worker').group<string>('g')
+    await getAll(old)
+    await sleep(500)
+    expect(await worker.getMany(KEYS)).to.deep.equal(madeBy('old'))
+    await getAll(next)
+    await cluster.stop('old')
+    await sleep(500)
+    expect(await worker.getMany(KEYS)).to.deep.equal(madeBy('new'))
+  })
+
+  it('leave a page cached after each of twelve deploys that change another of its parts', async () => {
+    cluster = await startCluster<Name>(['worker', 'new'], name => name === 'worker' ? { store: true } : { weight: 0 })
+    const cache = cluster.member('new')
+    const options = { replace: true, hot: false, ttl: '7d' } as const
+    for (let deploy = 0; deploy < 12; deploy++) {
+      const parts = Array.from({ length: 12 }, (_, i) =>
+        cache.memoize(`part ${i}`, () => i, { ...options, version: Number(i <= deploy) }))
+      const page = cache.memoize('page', () => { runs++; return Promise.all(parts.map(part => part())) }, options)
+      await sleep(500)
+      for (let i = 0; i < 3; i++) await page()
+      expect(runs).to.equal(deploy + 1)
+    }
+  })
 
   it('of a process that has ended are not given to a reader without the loader', async () => {
     const [old] = await openBoth(WAYS['load'] as Open)

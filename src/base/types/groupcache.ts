@@ -292,15 +292,15 @@ export interface GroupcacheInit {
   /**
    * Names the deployed code, such as its commit. It is the {@link GroupOptions.version} of every group that has none,
    * so a result is used only by the release that made it. Each deploy then loads all results again. Values that were
-   * stored with `set` stay.
+   * stored with `set` stay. With `false`, only a change of a memoized function's own source gives it a new version.
    *
-   * @default the environment variable `GROUPCACHE_RELEASE`. Without either, the version of a memoized function is a
-   * digest of its source, which does not show changes in the code that it calls
+   * @default the environment variable `GROUPCACHE_RELEASE`, else a digest of the application's scripts, `package.json`
+   * and lock file
    * @see docs/deploying.md#when-the-code-changes
    * @example
    * await createGroupcache({ release: process.env.GIT_COMMIT })
    */
-  release?: string | number | undefined
+  release?: string | number | false | undefined
   /**
    * Says that no memoized function depends on the async context, which may hold a request id, for example. Calls inside
    * a context are then cached, and their function runs outside it. Unlike {@link MemoizeOptions.context}, this says

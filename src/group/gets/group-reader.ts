@@ -62,7 +62,7 @@ export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
   get (key: string, options?: WaitOptions, report?: GetReport): Promise<V> {
     const { group } = this
     const now = group.clock.now()
-    const value = this.lookUp(key, now, currentDependencies(), group.isReadThrough)
+    const value = this.lookUp(key, now, currentDependencies(), group.isReadThrough || report?.counted !== undefined)
     if (value === MISS) return new Batch(this, [key], 'value', report).run(options, now) as Promise<V>
     if (report !== undefined) reportHit(report, group)
     return Promise.resolve(value)

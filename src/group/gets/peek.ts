@@ -11,11 +11,12 @@ export function peek<V> (group: GroupState<V>, key: string): V | undefined {
   return value === MISS ? undefined : value
 }
 
-export function peekOrMiss<V> (group: GroupState<V>, plain: string): V | typeof MISS {
+/** @param canMake - see {@link Versions.variantFor} */
+export function peekOrMiss<V> (group: GroupState<V>, plain: string, canMake = false): V | typeof MISS {
   const { memory } = group
   const now = group.clock.now()
   const unstored = group.unstoredValue(plain)
-  const key = unstored === undefined ? memory.resolve(plain, now, false) : plain
+  const key = unstored === undefined ? memory.resolve(plain, now, canMake) : plain
   const dependencies = currentDependencies()
   if (dependencies !== undefined) {
     const held = unstored ?? memory.describe(key, now, 'servable') ?? memory.describe(key, now, 'replica')
@@ -31,6 +32,6 @@ export function peekOrMiss<V> (group: GroupState<V>, plain: string): V | typeof 
   const replica = memory.peek(key, now, 'replica')
   const { lease } = replica ?? {}
   const isValid = lease !== undefined && now < lease.notifiedUntil && lease.peer === group.ring.owner(key)
-  const isUsable = replica !== undefined && group.versions.variantFor(key, replica.tags, false) === undefined
+  const isUsable = replica !== undefined && group.versions.variantFor(key, replica.tags, canMake) === undefined
   return isUsable && isValid ? decodeResult(group, key, replica) : MISS
 }

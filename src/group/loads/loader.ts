@@ -13,6 +13,7 @@ import { MAX_KEY_BYTES } from '../../util/constants.ts'
 import { BRIEF_TAG } from '../../util/reserved-tags.ts'
 import { BackOff } from './back-off.ts'
 import { NOTHING } from '../flights.ts'
+import { findVariant } from '../gets/find-cached.ts'
 import { collectMany } from './many-rows.ts'
 import { LoadCalls, type LoadCall, type LoadTask } from './load-calls.ts'
 import { decodeResult } from '../decode-result.ts'
@@ -57,6 +58,17 @@ export class Loader<V> {
 
   /** Runs the group's loader for a task. It fails with LoadError, CodecError, ValueTooLargeError or OverloadedError. */
   load (task: LoadTask): void {
+    const finding = findVariant(this.group, task.flight.key)
+    if (finding === undefined) this.startLoad(task)
+    else {
+      void finding.then(found => {
+        if (found !== undefined) task.done(found)
+        else if (!task.flight.isOver) this.startLoad(task)
+      })
+    }
+  }
+
+  private startLoad (task: LoadTask): void {
     const { load, loadMany, maxBatch } = this.group.settings
     const { key } = task.flight
     if (isShortForm(plainKey(key)) && this.group.isReadThrough) {

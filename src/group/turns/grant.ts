@@ -36,8 +36,7 @@ export function grant<V> (
   const settle: Turn['settle'] = made => {
     if (mode !== 'lock' && made.ttl === UNSET_TTL) made = { ...made, ttl: jittered(group.settledTtl, host.random()) }
     // the holder of a claim knows only the plain key
-    const isClaimed = mode === 'lock' && isVariant(key)
-    const tags = isClaimed ? [...new Set([...made.tags, ...group.ownDependencies(key)])] : made.tags
+    const tags = isVariant(key) ? [...new Set([...made.tags, ...group.ownDependencies(key)])] : made.tags
     if (tags.length > MAX_TAGS) release()
     else if (tags !== made.tags) made = { ...made, tags }
     if (asker !== undefined && !encoder.isReadable(made.format, made.bytes)) release('private')

@@ -4,6 +4,7 @@
 import { LoadError, isAnswer } from '../../base/errors.ts'
 import { inNextRound, type Clock } from '../../util/clock.ts'
 import { NOTHING, resultOf, type FlightResult } from '../flights.ts'
+import { findVariant } from '../gets/find-cached.ts'
 import { RunFlight } from '../loads/load-flight.ts'
 import { isForAnother, noteThrown } from './read-once.ts'
 import { fetchPrevious, fetchStale } from './stale-values.ts'
@@ -63,6 +64,22 @@ export class Makers<V> {
 
   /** Ends a get that has a maker with the outcome of its turn. */
   take (get: GetFlight, turn: Turn): void {
+    const { make, hold } = (get.offer as MakeOffer).candidate.maker
+    // the loader looks for a variant itself
+    const finding = (make ?? hold) && turn !== NO_TURN ? findVariant(this.group, get.key) : undefined
+    if (finding === undefined) this.useTurn(get, turn)
+    else {
+      void finding.then(found => found === undefined ? this.useTurn(get, turn) : this.settleWith(found, get, turn))
+    }
+  }
+
+  private async settleWith (found: FlightResult, get: GetFlight, turn: Turn): Promise<void> {
+    const settling = Promise.resolve(this.settle(turn, found))
+    if (turn.grantor !== undefined) await this.group.hedging.unlessStalled(turn.grantor, settling)
+    get.settle(found)
+  }
+
+  private useTurn (get: GetFlight, turn: Turn): void {
     const { gets, counts, clock, peers, hasLoader } = this.group
     const offer = get.offer as MakeOffer
     const { maker } = offer.candidate

@@ -6,7 +6,7 @@ import { MAX_LISTED_KEYS } from '../../util/constants.ts'
 import { pathOf } from '../http-server/page/events.js'
 import { NONE, duration, percent, plural, size, whyMissing } from '../http-server/page/format.js'
 import { CliError } from './cli-error.ts'
-import { CLIENT_FLAGS, clientOf } from './client.ts'
+import { CLIENT_FLAGS, clientOf, type Client } from './client.ts'
 import {
   checkQuotes, findTagged, hasKey, hasTag, locateKey, type Inspection, type KeyLocation, type NamedMember
 } from './lookups.ts'
@@ -34,13 +34,25 @@ function query<T> (
   }
 }
 
+async function membersOf (client: Client): Promise<MemberView[]> {
+  return (await client.get<{ members: MemberView[] }>('v1/members')).members
+}
+
+/** The running members of each release. Those without one, such as stores, are left out. */
+function releasesOf (all: readonly MemberView[]): Array<{ release: string, members: string[] }> {
+  const running = all.filter(({ release, state }) => release !== undefined && state !== 'dead' && state !== 'left')
+  return Array.from(Map.groupBy(running, ({ release }) => release as string), ([release, members]) =>
+    ({ release, members: members.map(({ displayName }) => displayName) }))
+}
+
 export const status = query(
-  { name: 'status', summary: "Shows a member's state, its memory and the counts of its groups." },
-  client => client.status,
-  ({ cluster, members, connections, uptime, memory, groups, ...member }) => [
+  { name: 'status', summary: "Shows a member's state, its memory, the counts of its groups, and each member's release." },
+  async client => ({ ...client.status, releases: releasesOf(await membersOf(client)) }),
+  ({ cluster, members, connections, uptime, memory, groups, releases, ...member }) => [
     `member ${nameOf(member)} of cluster ${escaped(cluster)}, up for ${duration(uptime)}: ` +
       `sees ${plural(members, 'member')}, connected to ${connections}; ` +
       `${size(memory.cached)} cached, ${size(memory.rss)} RSS`,
+    ...releases.map(({ release, members }) => `release ${escaped(release)}: ${members.map(escaped).join(', ')}`),
     table(
       ['group', 'gets', 'local hits', 'loads', 'failed', 'values', 'bytes', 'local copies', 'bytes'],
       Object.entries(groups).map(
@@ -65,7 +77,7 @@ export const members = query(
     name: 'members',
     summary: 'Lists the members with their shares of the keys, and those that left recently.'
   },
-  async client => (await client.get<{ members: MemberView[] }>('v1/members')).members,
+  membersOf,
   all => [table(['name', 'state', 'keys', 'for', 'weight', 'address'], all.map(member => [
     nameOf(member) + (member.self ? ' *' : ''),
     stateOf(member),

@@ -8,11 +8,11 @@ import { systemClock, type Timer } from '../../util/clock.ts'
 import { ofProcess } from '../../util/of-process.ts'
 import { warn } from '../../util/warnings.ts'
 import { isForWrap, mayBeFromWrap } from './cache-manager.ts'
+import { VERSIONS, type InternalGroup } from '../internals.ts'
 import { asData } from '../json-store.ts'
 import { Deleter } from './deleter.ts'
 import { openSharedGroup } from './shared-group.ts'
 import { takeCounted } from './wrap-reads.ts'
-import type { InternalGroup } from '../internals.ts'
 import type { Claim, Group, GroupOptions, SetOptions } from '../../base/types/group.ts'
 import type { Groupcache } from '../../base/types/groupcache.ts'
 
@@ -34,7 +34,7 @@ const MAX_TAG_LENGTH = 255
 
 export interface KeyvGroupcacheOptions extends Pick<
   GroupOptions<unknown>,
-  'maxBytes' | 'maxValueBytes' | 'hot' | 'copies' | 'hedge' | 'privateKeys'
+  'maxBytes' | 'maxValueBytes' | 'hot' | 'copies' | 'hedge' | 'privateKeys' | 'version'
 > {
   /**
    * Name of the group. Stores with the same name share their values, and the options of the first of them. A later one
@@ -101,6 +101,8 @@ export class KeyvGroupcache extends EventEmitter {
   readonly #abandoned = new LRUCache<string, number>({ max: MAX_CLAIMS, ttl: MAX_WAIT })
   /** Keys whose values were not made in time. */
   readonly #timedOut = new LRUCache<string, true>({ max: MAX_CLAIMS, ttl: BACK_OFF })
+  /** The versions of the results that `wrap()` is passing through its Keyv. */
+  readonly #versions = new Map<string, readonly string[]>()
   #isForKeyv6 = false
   /** `clear()` has warned that it empties several namespaces. */
   #isWarned = false
@@ -236,6 +238,17 @@ export class KeyvGroupcache extends EventEmitter {
     if (held !== undefined) held.isOvertaken = true
   }
 
+  /** @internal Runs `set`, whose value for the key is a result of `wrap()` with these versions. */
+  async setResult (key: string, versions: readonly string[], set: () => Promise<unknown>): Promise<void> {
+    const id = this.#id(key)
+    this.#versions.set(id, versions)
+    try {
+      await set()
+    } finally {
+      if (this.#versions.get(id) === versions) this.#versions.delete(id)
+    }
+  }
+
   #abandon (id: string): void {
     this.#timedOut.set(id, true)
     const held = this.#take(id)
@@ -263,7 +276,8 @@ export class KeyvGroupcache extends EventEmitter {
     const isOther = this.#claims.get(id)?.timer !== undefined && !mayBeFromWrap(this.set)
     if (isOther) this.#overtake(id)
     const held = isOther ? undefined : this.#take(id)
-    const options = this.#optionsOf(key, expiry)
+    const options = { ...this.#optionsOf(key, expiry), [VERSIONS]: this.#versions.get(id) }
+    this.#versions.delete(id)
     this.#noteMade(id, held)
     // a claim drops the value if the key was removed meanwhile: the value may have been made from old data
     const isClaimed = held !== undefined && held.isMade !== false

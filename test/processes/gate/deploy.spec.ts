@@ -1,6 +1,6 @@
 // Deploys: real processes that restart one after the other, while all the others are asked for values.
 //
-// Guarantee: A deploy keeps the cache
+// Guarantee: A result is used only by the code that made it
 
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'

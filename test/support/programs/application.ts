@@ -230,6 +230,8 @@ export class Application {
     const render = async (): Promise<Result> => {
       const result = await this.#run(this.#pageCall(name), async value => {
         if (isUncached === true) value.isKept = false
+        // only its parts tie it to a release
+        if ('version' in options) Object.assign(value, { release: undefined })
         await before?.(this)
         value.parts.push(...await Promise.all(read(this)))
         value.hasFailed = fails?.(value.parts, this) ?? value.parts.some(part => part.hasFailed)

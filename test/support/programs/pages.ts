@@ -63,13 +63,14 @@ function showTyped (values: unknown[]): string {
 
 export type PageName =
   'page' | 'list' | 'site' | 'catalogue' | 'lookUp' | 'rate' | 'filler' | 'primer' | 'published' | 'guarded' |
-  'invoices' | 'polled' | 'method' | 'search' | 'profile' | 'entity' | 'card' | 'agenda'
+  'invoices' | 'polled' | 'method' | 'search' | 'profile' | 'entity' | 'card' | 'agenda' | 'archive'
 
 export const PAGES: Record<PageName, Page> = {
   page: { read: app => [app.row(7)] },
   list: { read: app => [app.row('7'), app.row(8)] },
   site: { read: app => [app.page('page')] },
   catalogue: { read: app => MANY_IDS.map(id => app.row(id)) },
+  archive: { read: app => [app.row(7)], options: { context: 'none', version: 1 } },
   lookUp: { read: app => [app.get(7)] },
   // no write concerns it, so it is cached even inside one
   rate: {

@@ -107,6 +107,7 @@ export class LocalStatus {
         enabled,
         weight,
         pendingWeight: this.#cache.monitor?.pendingWeightOf(peerId),
+        release: this.#cache.monitor?.releaseOf?.(peerId),
         incarnation,
         multiaddrs: member.multiaddrs.map(String),
         share: shares?.get(peerId) ?? 0,

@@ -18,6 +18,8 @@ export interface MemberView extends Required<Omit<Member, 'peerId' | 'multiaddrs
   multiaddrs: string[]
   /** Present while the member waits for its keys: the weight that it will have. Its `weight` is 0 meanwhile. */
   pendingWeight?: number | undefined
+  /** The option `release`, or the digest of the application's code. Absent if the member has neither. */
+  release?: string | undefined
   /** The member's share of the keys, from 0 to 1. */
   share: number
   /** Milliseconds since this server first saw the member, or since the member left or died. */

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { buildIdIn } from '../../src/api/memoize-version.ts'
+import { buildIdIn } from '../../src/api/next-build.ts'
 
 describe('the version of a function in Next.js', () => {
   let folder: string

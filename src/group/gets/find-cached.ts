@@ -1,0 +1,58 @@
+// Looks a value up without making it.
+
+import { isValidKey } from '../../base/validation.ts'
+import type { Content } from '../../memory/types.ts'
+import type { FlightResult } from '../flights.ts'
+import type { GroupState } from '../group-state.ts'
+
+/** Milliseconds that the owner has to answer. */
+const LOOK_UP_TIMEOUT = 1_000
+
+/**
+ * The fresh value that this member or the key's owner holds. An owner that cannot be asked counts as a miss, and so
+ * does an answer that may be older than a write of this process.
+ */
+export async function findCached<V> (group: GroupState<V>, key: string): Promise<Content | undefined> {
+  const found = await findAnyVersion(group, key)
+  const variant = found && group.versions.variantFor(key, found.tags, true)
+  if (variant === undefined) return found
+  return isValidKey(variant) ? findCached(group, variant) : undefined
+}
+
+/** As {@link findCached}, whichever version has made the value. */
+export async function findAnyVersion<V> (group: GroupState<V>, key: string): Promise<Content | undefined> {
+  const { name, memory, clock, peers, encoder, host } = group
+  const unstored = group.unstoredValue(key)
+  if (unstored !== undefined) return unstored !== 'overtaken' && unstored.ttl > 0 ? unstored : undefined
+  const held = memory.peek(key, clock.now(), 'fresh')
+  const owner = group.remoteOwner(key)
+  if (held !== undefined || owner === undefined) return held
+  const earlier = peers.openWrites.earlierRemovals()
+  try {
+    const value = await peers.network.peer(owner).fetch(name, key, 'cached get', { timeout: LOOK_UP_TIMEOUT })
+    const isFresh = value !== undefined && value.ttl > 0 && !group.hasExpired(value)
+    const isCurrent = isFresh && earlier?.untilApplied(owner, name, key, value.tags) === undefined
+    return isCurrent && encoder.isReadable(value.format, value.bytes) ? value : undefined
+  } catch (err) {
+    host.log('the owner did not say whether it has a value - %e', err)
+    return undefined
+  }
+}
+
+/**
+ * Call this before the value of a key is made. This version may have made one while another version had the key, and
+ * that result then moves from its variant to the key.
+ * @returns undefined at once if no member knows of a variant
+ */
+export function findVariant<V> (group: GroupState<V>, key: string): Promise<FlightResult | undefined> | undefined {
+  const { versions, hedging, memory } = group
+  const variant = versions.likelyVariantOf(key)
+  if (variant === undefined || !isValidKey(variant)) return undefined
+  const owner = group.remoteOwner(variant)
+  const finding = findAnyVersion(group, variant)
+  return (owner === undefined ? finding : hedging.unlessStalled(owner, finding)).then(found => {
+    if (typeof found !== 'object' || versions.variantFor(variant, found.tags, true) !== undefined) return undefined
+    memory.remove(variant)
+    return { bytes: new Uint8Array(found.bytes), ttl: found.ttl, tags: found.tags }
+  })
+}
