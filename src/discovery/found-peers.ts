@@ -1,7 +1,7 @@
 // Connects to the peers that multicast DNS has found.
 
 import { DialOrder } from '../rpc/connections/dial-order.ts'
-import { MAX_LISTED_ADDRESSES } from '../util/constants.ts'
+import { MAX_ADDRESSES, MAX_LISTED_ADDRESSES } from '../util/constants.ts'
 import { Concurrency } from '../util/concurrency.ts'
 import { Timers } from '../util/timers.ts'
 import type { DiscoveryContext } from '../base/types/groupcache.ts'
@@ -38,16 +38,15 @@ export class FoundPeers {
   /**
    * Connects to a peer, unless it is connected or about to be. A failure is only logged: the source will find the peer
    * again.
-   *
-   * @param addresses - each with the peer id
    */
   found (peerId: PeerId, addresses: readonly Multiaddr[]): void {
     const context = this.#context
     const id = peerId.toString()
     if (this.#stopping.signal.aborted || context.connected(peerId)) return
     if (this.#pending.has(id) || this.#pending.size >= MAX_LISTED_ADDRESSES) return
+    const withId = addresses.slice(0, MAX_ADDRESSES).map(address => address.encapsulate(`/p2p/${id}`))
     const done = Promise.withResolvers<void>()
-    const connect = (): void => { done.resolve(this.#dials.run(() => this.#connect(peerId, addresses))) }
+    const connect = (): void => { done.resolve(this.#dials.run(() => this.#connect(peerId, withId))) }
     this.#pending.set(id, done.resolve)
     // the first search must not end during the delay
     void (context.follow?.(done.promise) ?? done.promise).then(() => this.#pending.delete(id))

@@ -1,4 +1,4 @@
-// Parses the packets of multicast DNS. The decoder of `dns-packet` trusts a record that claims to be longer than its
+// Parses the packets of multicast DNS. The decoder of `@libp2p/mdns` trusts a record that claims to be longer than its
 // packet, and starts over at the first byte, up to 196,605 times: one datagram from anybody could end the process.
 
 import { MAX_PACKET_PARTS } from '../util/constants.ts'

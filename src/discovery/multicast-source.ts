@@ -1,11 +1,13 @@
-// Finds peers by multicast DNS: on loopback, or on the local network by IPv4 and by IPv6, since a network or some of
-// its hosts may lack either. This file decides when to ask and when to answer.
+// Finds peers with `@libp2p/mdns`: on loopback, or on the local network by IPv4 and by IPv6, since a network or some of
+// its hosts may lack either. The module queries and reads the answers. This file gives the answers, because the module
+// announces only private addresses, and does not limit their rate.
 
 import { isLoopback } from '@libp2p/utils'
 import { networkInterfaces } from 'node:os'
 import { messageOf } from '../base/errors.ts'
 import { FailureFilter } from '../base/failure-filter.ts'
-import { hostAndPort, hostIn, interfaceAddresses } from '../transport/addresses.ts'
+import { hostAndPort, hostIn, interfaceAddresses, parsePeerId } from '../transport/addresses.ts'
+import { startOnSocket, type MdnsModule } from '../transport/patches/index.ts'
 import { AwakeClock } from '../util/awake-clock.ts'
 import { MAX_MEMBERS } from '../util/constants.ts'
 import { putLast } from '../util/limits.ts'
@@ -14,13 +16,13 @@ import { deduplicated, warn } from '../util/warnings.ts'
 import { Deployments } from './deployment.ts'
 import { FoundPeers } from './found-peers.ts'
 import { readPacket } from './multicast-packets.ts'
-import { describedIn, encodeAnswer, encodeQuery, serviceTag, type MemberDescription } from './multicast-records.ts'
+import { answerOf, serviceTag, splitByMember, type MemberAnswer } from './multicast-records.ts'
 import { LOOPBACK, MulticastSocket, networkLinks, type MulticastLink } from './multicast-socket.ts'
 import { hasUnreadPackets } from './unread-packets.ts'
 import type { DiscoverySource } from '../base/types/groupcache.ts'
 import type { Clock } from '../util/clock.ts'
 import type { SourceContext } from './context.ts'
-import type { PeerId } from '@libp2p/interface'
+import type { PeerId, PeerInfo } from '@libp2p/interface'
 
 /** Least milliseconds between two answers of one node, RFC 6762 §6: one answer serves fifty nodes that ask at once. */
 const ANSWER_INTERVAL = 1_000
@@ -39,7 +41,7 @@ const TRANSLATED = 'translated'
 export function multicastSource (
   context: SourceContext, { isLocal, interval, clock }: { isLocal: boolean, interval: number, clock: Clock }
 ): DiscoverySource {
-  const { cluster, peerId, log } = context
+  const { cluster, peerId, components, log } = context
   const deployments = context.deployments ?? new Deployments({ cluster, isConfigured: true })
   const tag = serviceTag(cluster)
   /** The question of a process that looks for the members on its machine. */
@@ -61,13 +63,14 @@ export function multicastSource (
   /** Another process has answered. */
   let isAnswered = false
   let isStopped = false
+  let module: MdnsModule | undefined
 
   function onPacket (bytes: Buffer, source: string): void {
     if (isStopped) return
     try {
       const packet = readPacket(bytes)
       if (packet.type === 'query') onQuery(packet.questions.map(({ name }) => name), source)
-      else for (const peer of describedIn(packet, tag, isLocal)) if (!peer.id.equals(peerId)) onPeer(peer, source)
+      else for (const member of splitByMember(packet, tag, isLocal)) onAnswer(member, source)
     } catch (err) {
       log.error('could not read an mDNS packet from %s - %e', source, err)
     }
@@ -86,12 +89,27 @@ export function multicastSource (
     if (names.includes(localTag) && deployments.hasEnvironment && areOwn([source])) answerLocally()
     if (!names.includes(tag)) return
     // one node asks for all, because all hear the answers, RFC 6762 §7.3
-    scheduleQuery()
+    module?._queryInterval.refresh()
     answer()
   }
 
-  function onPeer (peer: MemberDescription, source: string): void {
-    const { id, addresses, attributes } = peer
+  function onAnswer ({ id, attributes, response }: MemberAnswer, source: string): void {
+    if (response === undefined) {
+      const sender = parsePeerId(id)
+      if (sender !== undefined && !sender.equals(peerId)) onPeer({ id: sender, multiaddrs: [] }, attributes, source)
+      return
+    }
+    // the module reports the peer of a response in the same tick, and without the packet
+    const listener = ({ detail }: CustomEvent<PeerInfo>): void => { onPeer(detail, attributes, source) }
+    module?.addEventListener('peer', listener)
+    module?.mdns.emit('response', response)
+    module?.removeEventListener('peer', listener)
+  }
+
+  function onPeer (peer: PeerInfo, attributes: readonly string[], source: string): void {
+    const { id } = peer
+    // anybody on this machine can send anything to the multicast group
+    const addresses = isLocal ? peer.multiaddrs.filter(isLoopback) : peer.multiaddrs
     const [first] = addresses
     // a reflector that runs on this machine is the source of the packets of other machines
     const hosts = [source, ...attributes.includes(TRANSLATED) ? [] : addresses.map(hostIn)]
@@ -105,7 +123,7 @@ export function multicastSource (
       } else if (isSame === undefined && deployments.isUndecided) {
         // the first search must not end while a peer may still have to be dialled
         if (postponed.size === 0) void context.follow?.(localSearch.promise)
-        putLast(postponed, String(id), () => { onPeer(peer, source) }, MAX_MEMBERS)
+        putLast(postponed, String(id), () => { onPeer(peer, attributes, source) }, MAX_MEMBERS)
       }
     })
     if (timers.has('check')) return
@@ -139,24 +157,11 @@ export function multicastSource (
     }
   }
 
-  async function send (packet: Buffer): Promise<void> {
-    await Promise.all(sockets.map(socket => socket.send(packet)))
-  }
-
-  function query (): Promise<void> {
-    scheduleQuery()
-    return send(encodeQuery(tag))
-  }
-
-  function scheduleQuery (): void {
-    timers.after(interval, () => { void query() }, 'query')
-  }
-
   function repeatQuery (): void {
     // a needless query would use up the answers of the next second, and the next process of a deploy would wait
     if (isAnswered) return
     log('no other process has answered yet for cluster "%s"', cluster)
-    void query()
+    module?.mdns.query(tag, 'PTR')
   }
 
   /**
@@ -168,7 +173,7 @@ export function multicastSource (
       const addresses = context.addresses().filter(address => isLoopback(address) === isLocal)
       if (addresses.length === 0 && !deployments.own.environment) return
       const attributes = [...deployments.attributes, ...isLocal || areOwn(addresses.map(hostIn)) ? [] : [TRANSLATED]]
-      void send(encodeAnswer(tag, { id: peerId, addresses, attributes }, isLocal))
+      module?.mdns.respond(answerOf(tag, { id: peerId.toString(), addresses, attributes }, isLocal))
     } catch (err) {
       log.error('could not answer an mDNS query - %e', err)
     }
@@ -176,14 +181,20 @@ export function multicastSource (
 
   return {
     async start () {
+      const { mdns } = await import('@libp2p/mdns')
+      if (isStopped) return
       const links = isLocal ? () => [LOOPBACK] : networkLinks
       for (const family of ['IPv4', 'IPv6'] as const) {
         sockets.push(new MulticastSocket({ family, links, clock, onPacket, onError }))
       }
       for (const delay of isLocal ? REPEATS.loopback : REPEATS.network) waits.after(delay, repeatQuery)
-      await query()
-      if (deployments.isUndecided) await send(encodeQuery(localTag))
-      if (!isStopped) awaitLocalAnswer(0)
+      module = mdns({ serviceTag: tag, interval, peerName: peerId.toString() })(components) as MdnsModule
+      await startOnSocket(module, packet => { for (const socket of sockets) void socket.send(packet) })
+      // the waits for answers begin when the sockets have joined the group
+      await Promise.all(sockets.map(socket => socket.send()))
+      if (isStopped) return
+      if (deployments.isUndecided) module.mdns.query(localTag, 'PTR')
+      awaitLocalAnswer(0)
     },
     async stop () {
       isStopped = true
@@ -191,7 +202,7 @@ export function multicastSource (
       timers.clear()
       waits.clear()
       localSearch.resolve()
-      await Promise.all(sockets.splice(0).map(socket => socket.close()))
+      await Promise.all([module?.stop(), ...sockets.splice(0).map(socket => socket.close())])
     }
   }
 }

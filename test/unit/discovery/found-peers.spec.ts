@@ -20,7 +20,7 @@ function setUp (
   const foundPeers = new FoundPeers(fake.context, clock)
   const found = (...texts: string[]): void => {
     const id = peerIdFromString(String(texts[0]).replace(/.*\//, ''))
-    foundPeers.found(id, texts.map(text => multiaddr(text)))
+    foundPeers.found(id, texts.map(text => multiaddr(text.replace(/\/p2p.*/, ''))))
   }
   return { ...fake, clock, foundPeers, found }
 }
@@ -45,14 +45,14 @@ describe('peers that were found', () => {
     expect(dialled).to.deep.equal([])
   })
 
-  it('are dialled at one address after the other until one answers, and logged if none does', async () => {
+  it('are dialled at up to sixteen addresses until one answers, and logged if none does', async () => {
     const address = (i: number): string => `/ip4/10.0.0.${i}/tcp/1/p2p/${HIGHER}`
     const some = setUp(text => { if (!text.includes('10.0.0.2/')) throw new Error('refused') })
     some.found(...[0, 1, 2, 3].map(address))
     await some.clock.advance(0)
     expect(some.dialled).to.deep.equal([0, 1, 2].map(address))
     const none = setUp(() => { throw new Error('refused') })
-    none.found(...Array.from({ length: 16 }, (_, i) => address(i)))
+    none.found(...Array.from({ length: 100 }, (_, i) => address(i)))
     await none.clock.advance(0)
     expect([none.dialled.length, none.log.lines.length]).to.deep.equal([16, 1])
   })
