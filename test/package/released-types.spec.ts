@@ -32,19 +32,24 @@ const settings: ts.CompilerOptions = {
  */
 const host: ts.CompilerHost = {
   ...ts.createCompilerHost(settings),
-  // the changelog tells programs to replace the members that were deprecated
   getSourceFile: (file, version) => {
     const text = ts.sys.readFile(file)
     const isReleased = file.includes('/groupcache-release-')
-    return text === undefined
-      ? undefined
-      : ts.createSourceFile(file, isReleased ? text.replaceAll(/^ +\/\*\* @deprecated .*\n.*\n/gm, '') : text, version)
+    return text === undefined ? undefined : ts.createSourceFile(file, isReleased ? upgraded(file, text) : text, version)
   },
   resolveModuleNameLiterals: (names, importer) => names.map(({ text }) => {
     const core = importer.includes('/src/integrations/') ? /\.\.\/(base\/types\/.*)/.exec(text)?.[1] : undefined
     const name = core === undefined ? text : join(ROOT, 'src', core)
     return ts.resolveModuleName(name, importer, settings, ts.sys, undefined, undefined, modeOf(importer))
   })
+}
+
+/** Applies the changelog's upgrade step for programs that read a duration from options. */
+function upgraded (file: string, text: string): string {
+  const duration = `import(${JSON.stringify(join(ROOT, 'src/base/types/group.ts'))}).Duration`
+  return file.endsWith('/unstorage/options.ts')
+    ? text.replace('ttl?: number', `ttl?: Exclude<${duration}, string>`)
+    : text.replace('type Duration = number | string', `type Duration = ${duration}`)
 }
 
 function modeOf (file: string): ts.ResolutionMode {
