@@ -20,6 +20,8 @@ export class History {
   aged = 0
   /** The joins and stops in progress. A run that overlaps one may be repeated. */
   ringChanges = 0
+  /** The blocks from which the cluster has not recovered yet. A get that is hedged meanwhile runs its function. */
+  blocks = 0
   /** The most milliseconds that news takes to reach all members. */
   travelTime = 0
   readonly #values: Value[] = []
@@ -59,7 +61,7 @@ export class History {
   endValue (value: Value): void {
     value.inPlaceAt = Math.min(value.inPlaceAt, ++this.#moment)
     value.storedBy = this.time + this.travelTime
-    value.lifetime.start(this.time, value.parts.map(part => part.lifetime))
+    value.lifetime.start(this.time, lifetimesOfParts(value))
     if (value.setBy === undefined && this.ringChanges > 0) value.isKept = false
   }
 
@@ -147,7 +149,7 @@ export class History {
   /** Call it before a function runs. A function that sees a transaction does not wait for another's run. */
   expectRun (call: Call, transaction: Read['transaction']): void {
     const read = this.#oldestRead(call)
-    if (read !== undefined) this.#addAbsence({ ...read, transaction }, 'runs')
+    if (read !== undefined && this.blocks === 0) this.#addAbsence({ ...read, transaction }, 'runs')
   }
 
   expectMiss (read: Read): void {
@@ -178,4 +180,9 @@ export class History {
   #servable (read: Read): Value[] {
     return this.#values.filter(value => !value.hasFailed && faultOfResult(read, value, this.#writes) === undefined)
   }
+}
+
+/** A failure has no lifetime of its own, but passes on those of the values that it has read. */
+function lifetimesOfParts ({ parts }: Value): Lifetime[] {
+  return parts.flatMap(part => part.hasFailed ? lifetimesOfParts(part) : [part.lifetime])
 }

@@ -77,8 +77,6 @@ export class World {
   #deploys = 0
   /** The crashes from which the cluster has not recovered yet. */
   #crashes = 0
-  /** The same for blocks. */
-  #blocks = 0
   /** Undefined before the first line. */
   #messages: number | undefined
 
@@ -149,12 +147,12 @@ export class World {
     if (lines === undefined) return
     lines.blockedUntil = Date.now() + BLOCK_TIME
     this.#history.travelTime = Math.max(this.#history.travelTime, 2 * LATENCY + BLOCK_TIME)
-    // a hedge or a repeated removal may cost a query
+    // a repeated removal may cost a query
     const loss = this.#history.beginLoss(value => value.setBy !== undefined)
-    this.#blocks++
+    this.#history.blocks++
     setTimeout(() => {
       this.#history.endWrite(loss)
-      this.#blocks--
+      this.#history.blocks--
     }, 2 * HOLD_TIME)
   }
 
@@ -164,7 +162,7 @@ export class World {
     if (this.#isLastOwner(process)) return
     this.#history.note(`${process.name} crashes`)
     // with two copies, what was set survives any one fault
-    const isSurvived = this.#crashes++ + this.#blocks === 0 &&
+    const isSurvived = this.#crashes++ + this.#history.blocks === 0 &&
       this.#program.setup.copies === 2 && this.#history.ringChanges === 0
     const loss = this.#history.beginLoss(value => isSurvived && value.setBy !== undefined)
     setTimeout(() => {
