@@ -9,6 +9,8 @@ import { COST, type CallBudget } from './call-budget.ts'
 const MAX_RUNNING = 2_048
 /** The same for all backlogs together. Each may still run a few, so that a hanging group blocks no other. */
 const MAX_RELEASED = 2 * MAX_RUNNING
+/** A backlog may run so many calls, however little memory is left. */
+const MIN_RUNNING = 16
 
 /** How many calls one backlog may run, while all together run `released`. There may be thousands of backlogs. */
 function limitAt (released: number): number {
@@ -95,12 +97,15 @@ export class Backlog {
   readonly #release = (): void => {
     const budget = this.#budget
     this.#isDue = false
-    while (this.#waiting.size > 0 && this.#mayRelease()) {
+    const room = Math.max(budget.roomForRuns, MIN_RUNNING - this.#running)
+    for (let begun = 0; begun < room && this.#waiting.size > 0 && this.#mayRelease(); begun++) {
       const begin = (this.#oldest ??= this.#waiting.values()).next().value as () => void
       this.#waiting.delete(begin)
       this.#running++
       budget.released++
       begin()
+      // the next round shows how much these calls have grown
+      if (begun + 1 === room) this.#releaseSoon()
     }
     if (this.#waiting.size > 0) budget.heldBack.add(this.#releaseSoon)
   }
