@@ -48,8 +48,10 @@ export class Applier {
         if (wasMissed) this.#invalidateResults(removal)
         else this.invalidate(removal)
         this.#onNew(announced)
+      } else if (this.#removalLog.partOf(ticket) === 'stored') {
         // the value of a set may be a fallback value here, and has been under a bar since it was stored
-      } else if (this.#removalLog.partOf(ticket) !== 'stored') this.invalidateCopies(removal)
+        this.#dependents.invalidate(removal)
+      } else this.invalidateCopies(removal)
     }
   }
 

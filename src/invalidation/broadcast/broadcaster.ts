@@ -2,7 +2,7 @@
 
 import { hash32 } from '../../ring/hash-ring.ts'
 import {
-  BAR, FIRST_BAR, LIFT, SUBMIT, type BarRequest, type BroadcastEnd, type Submission
+  BAR, EASE, FIRST_BAR, LIFT, SUBMIT, type BarRequest, type BroadcastEnd, type Submission
 } from '../../rpc/messages/invalidation.ts'
 import { inFrames, weightOf } from '../../rpc/wire/removal-frames.ts'
 import { newTicket, type Announced } from '../../base/removal.ts'
@@ -101,7 +101,8 @@ export class Broadcaster {
         return lift
       },
       deliver: round => { new Delivery(ports, courier, round).start() },
-      lift: this.#sendLift
+      lift: this.#sendLift,
+      ease: (peer, id) => { network.peer(peer).post(EASE, id) }
     })
     const leader = this.#leader = new Leader(ports, machine, parts.confirm)
     this.#submitter = new Submitter(ports, machine)
@@ -151,9 +152,11 @@ export class Broadcaster {
       .on(SUBMIT, (_peer, submission) => this.#onSubmit(submission))
       .on(FIRST_BAR, (peer, request, stream) => onBar(request, { peer, stream }, true))
       .on(BAR, async (peer, request, stream) => { await onBar(request, { peer, stream }, false) })
+      .on(EASE, (_peer, id) => { this.#machine.onEase(id) })
       .on(LIFT, (_peer, request) => { this.#machine.onLift(request) })
     this.#ports.mailbox
       .on(FIRST_BAR, (sender, request) => { void onBar(request, sender, true) })
+      .on(EASE, (_peer, id) => { this.#machine.onEase(id) })
       .on(LIFT, (_sender, request) => { this.#machine.onLift(request) })
   }
 

@@ -8,11 +8,15 @@
 //     open ───┤
 //             └─ a member stalls ───────────────────────► cancelled, until the removals are repeated
 //
+// A broadcast of keys is *eased* instead of cancelled: it stays open, but its bars no longer cover the values that were
+// built from those keys. It is then repeated under the same tickets, because new ones would drop the value of a set.
+//
 // docs/internals/removals.md has the argument.
 
 import { hash32 } from '../../ring/hash-ring.ts'
 import type { BarRequest, LiftRequest } from '../../rpc/messages/invalidation.ts'
 import type { Announced } from '../../base/removal.ts'
+import type { ClusterView } from '../ports.ts'
 
 /** Where a request has come from. */
 export interface RequestOrigin {
@@ -37,7 +41,8 @@ export interface Broadcast {
   /** The peers that this member notifies, each with the member that waits for that; undefined = it has finished. */
   readonly notified: Map<string, string | undefined>
   readonly acknowledged: Set<string>
-  readonly liftBar: () => void
+  isEased: boolean
+  readonly liftBar: (part?: 'dependents') => void
 }
 
 /** One BAR to some peers. */
@@ -71,10 +76,11 @@ export interface Host {
   /** Whether the peer's process had ended when this member last tried to reach it. */
   readonly isGone: (peer: string) => boolean
   /** Raises a bar, and then applies the removals. @returns a function that lifts the bar */
-  readonly bar: (removals: readonly Announced[]) => () => void
+  readonly bar: (removals: readonly Announced[]) => Broadcast['liftBar']
   /** Sends the round's request, and reports each peer's answer to {@link Machine.onAnswer} in a later tick. */
   readonly deliver: (round: BarRound) => void
   readonly lift: (peer: string, request: LiftRequest) => void
+  readonly ease: (peer: string, id: number) => void
 }
 
 export class Machine {
@@ -111,7 +117,15 @@ export class Machine {
     const openedAt = now()
     const liftBar = bar(removals)
     const broadcast: Broadcast = {
-      id, removals, source, openedAt, liftBar, state: 'open', notified: new Map(), acknowledged: new Set()
+      id,
+      removals,
+      source,
+      openedAt,
+      liftBar,
+      state: 'open',
+      isEased: false,
+      notified: new Map(),
+      acknowledged: new Set()
     }
     this.broadcasts.set(id, broadcast)
     return broadcast
@@ -146,9 +160,10 @@ export class Machine {
   }
 
   onAnswer (round: BarRound, peer: string, answer: Answer): void {
-    const { id, state, acknowledged } = round.broadcast
+    const { id, state, isEased, acknowledged } = round.broadcast
     if (typeof answer === 'string') acknowledged.delete(peer)
     else if (acknowledged.add(peer) && state !== 'open') this.#host.lift(peer, { id, outcome: state })
+    else if (isEased) this.#host.ease(peer, id)
     if (!round.awaited.delete(peer)) return
     round.hasSilent ||= answer === 'silent'
     if (typeof answer !== 'string' && answer.length > 0) round.uncovered.set(peer, answer)
@@ -159,6 +174,21 @@ export class Machine {
   onLift ({ id, outcome }: LiftRequest): void {
     const broadcast = this.broadcasts.get(id)
     if (broadcast?.state === 'open') this.#end(broadcast, outcome)
+  }
+
+  /** Eases a broadcast of keys, here and at the peers that have acknowledged. Its leader calls this too. */
+  onEase (id: number): void {
+    const broadcast = this.broadcasts.get(id)
+    if (broadcast?.state !== 'open' || broadcast.isEased || !isOfKeys(broadcast.removals)) return
+    broadcast.isEased = true
+    broadcast.liftBar('dependents')
+    for (const peer of broadcast.acknowledged) this.#host.ease(peer, id)
+    // the owner of a set has raised a bar of its own ahead of the broadcast
+    const tickets = new Set(broadcast.removals.map(({ ticket }) => ticket))
+    for (const { source, removals, liftBar } of this.broadcasts.values()) {
+      const isExpected = source !== undefined && source.covered === undefined
+      if (isExpected && removals.every(({ ticket }) => tickets.has(ticket))) liftBar('dependents')
+    }
   }
 
   /**
@@ -237,4 +267,9 @@ export function isOfKeys (removals: readonly Announced[]): boolean {
 /** The removal that follows a cancelled one. Every member derives the same ticket, so any of them can lead it. */
 export function repetitionOf ({ ticket, removal }: Announced): Announced {
   return { ticket: (ticket + 1) % 2 ** 53, removal }
+}
+
+/** Whether the bars of these removals keep results from being cached, and not only local copies. */
+export function barsResults (removals: readonly Announced[], view: Pick<ClusterView, 'ringOf'>): boolean {
+  return !isOfKeys(removals) || removals.some(({ removal }) => view.ringOf(removal.group).isSource === true)
 }

@@ -4,7 +4,7 @@
 import { hash32 } from '../../ring/hash-ring.ts'
 import { TICK } from '../../util/patience.ts'
 import { INVALIDATION_TIMEOUT } from '../../util/time-windows.ts'
-import { isOfKeys, repetitionOf, type Broadcast, type Host, type Machine } from './machine.ts'
+import { barsResults, repetitionOf, type Broadcast, type Host, type Machine } from './machine.ts'
 import type { Announced } from '../../base/removal.ts'
 import type { Timer } from '../../util/clock.ts'
 import type { Ports } from '../ports.ts'
@@ -75,7 +75,7 @@ export class Takeover {
         if (due.length > 0 && isAbandoned) void recover(due)
         if (due.length === 0 || isAbandoned) broadcasts.delete(id)
       } else if (source !== undefined && isAbandoned) this.#take(broadcast)
-      else if (source !== undefined && !isOfKeys(removals)) slowLeaders.add(source.peer)
+      else if (source !== undefined && barsResults(removals, view)) slowLeaders.add(source.peer)
     }
     for (const peer of activeLeaders) slowLeaders.delete(peer)
     // a client is not told whom a broadcast covers, so it cannot complete one without its leader

@@ -27,7 +27,8 @@ function play (peers: string[], transcript: string): void {
       rounds.push(round)
       lines.push(`${round.isFirst ? 'FIRST_' : ''}BAR ${round.request.id} to ${round.asked.join()} covering ${covered}`)
     },
-    lift: (peer, { id, outcome }) => { lines.push(`LIFT ${id} ${outcome} to ${peer}`) }
+    lift: (peer, { id, outcome }) => { lines.push(`LIFT ${id} ${outcome} to ${peer}`) },
+    ease: (peer, id) => { lines.push(`EASE ${id} to ${peer}`) }
   })
   const removalsOf = (tickets = '') =>
     tickets.split(',').map(ticket => ({ ticket: Number(ticket), removal: { kind: 'all', group: 'g' } as const }))

@@ -282,6 +282,7 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
     answer: random => random.chance(0.5)
   },
   LIFT: { question: aLift, answer: () => {} },
+  EASE: { question: aTicket, answer: () => {} },
   REPLACE: { question: aSet, answer: random => random.chance(0.5) },
   IS_AWAITED: { question: aTicket, answer: random => random.chance(0.5) },
   HEARD: {
