@@ -1,6 +1,6 @@
 // Checks the options and the lists of keys that a group's methods are called with.
 
-import { jittered } from '../group/loads/load-run.ts'
+import { jittered } from '../group/tags/lifetime.ts'
 import { limitedTags } from '../group/tags/limit.ts'
 import { abortReason } from '../util/abort-signal.ts'
 import { durationOption, givenTtl, optionsObject, refuseKey, signalOption, tagsOption } from '../base/validation.ts'

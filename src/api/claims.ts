@@ -71,6 +71,8 @@ function claimOf<V> (
       noteWritten(reads, made.tags)
       group.versions.noteVariant(report.key ?? key, made.ttl)
       if (made.ttl < 0) release()
+      // the holder uses the value, as the others who read it do
+      else if (made.ttl > 0) currentDependencies()?.read(reads, key, made)
       // the value may have been made from uncommitted rows, or through another request's connection
       if (isOfWrite || isInWrite(host) || caller.isInLateCall || new MakerCaller().isInLateCall) release()
       return end() && await untilAborted(options.signal, Promise.resolve(turn.settle(made))) !== 'no'

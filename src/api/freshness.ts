@@ -46,15 +46,21 @@ export async function getEntry<V> (
 /** See {@link Group.has}. */
 export function has<V> (group: GroupState<V>, key: string, get: Get<V>): Promise<boolean> {
   const dependencies = currentDependencies()
-  const asking = group.backlogs.questions.ask(() => isPresent(group, key, get))
-  if (dependencies === undefined) return asking
-  return asking.then(isThere => {
-    dependencies.read(group.reads, storedKey(key, group), undefined)
+  if (dependencies === undefined) return group.backlogs.questions.ask(() => isPresent(group, key, get))
+  let ttl: number | undefined
+  return group.backlogs.questions.ask(async () => {
+    key = storedKey(key, group)
+    dependencies.beginRead(group.reads, key)
+    const isThere = await isPresent(group, key, get, left => { ttl = left })
+    dependencies.read(group.reads, key, isThere && ttl !== undefined ? { tags: [], ttl } : undefined)
     return isThere
   })
 }
 
-async function isPresent<V> (group: GroupState<V>, key: string, get: Get<V>): Promise<boolean> {
+/** @param onTtl - gets the time that is left for a value, if its owner says */
+async function isPresent<V> (
+  group: GroupState<V>, key: string, get: Get<V>, onTtl?: (ms: number) => void
+): Promise<boolean> {
   key = storedKey(key, group)
   group.checkOpen()
   const current = group.unstoredValue(key) === undefined ? group.untilOwnerIsCurrent(key) : undefined
@@ -63,6 +69,7 @@ async function isPresent<V> (group: GroupState<V>, key: string, get: Get<V>): Pr
   if (group.versions.mayDiffer(key)) return await findCached(group, key) !== undefined
   const known = await ageOf(group, key)
   if (known !== undefined) {
+    onTtl?.(known.ttl)
     const found = known.ttl > 0 && group.versions.mayBeUnannounced(known.age) && await findAnyVersion(group, key)
     const isRefused = typeof found === 'object' && group.versions.variantFor(key, found.tags, true) !== undefined
     return isRefused ? await findCached(group, key) !== undefined : known.ttl > 0

@@ -8,7 +8,7 @@ import { limitedTags } from '../group/tags/limit.ts'
 import { KeyListing } from '../group/gets/list-keys.ts'
 import { ageOf, locate } from '../group/gets/locate.ts'
 import { peek, peekOrMiss } from '../group/gets/peek.ts'
-import { jittered } from '../group/loads/load-run.ts'
+import { jittered } from '../group/tags/lifetime.ts'
 import { MISS } from '../memory/group-memory.ts'
 import { untilAborted } from '../util/abort-signal.ts'
 import { detached } from '../util/strings.ts'
@@ -341,7 +341,7 @@ export class GroupHandle<V> implements Group<V> {
     const removing = keys.length > 1 && this.#removeOnce([{ kind: 'keys', group, keys }], signal)
     peers.touches.onSet(group, key)
     const onLost = this.#host.writes.recordSet(group, newValue.key, newValue.bytes, keys)
-    if (this.#group.holdsResults) currentDependencies()?.wrote(group, [key])
+    if (this.#group.passesOn) currentDependencies()?.wrote(group, [key])
     this.#group.reader.sendAll()
     // not awaited: this call would keep the value in memory after a later set has replaced it
     const setting = tracedRemoval([{ group, kind: 'set', keys: [key] }], () =>
@@ -446,7 +446,7 @@ export class GroupHandle<V> implements Group<V> {
   #removeOnce (removals: readonly Removal[], signal: AbortSignal | undefined): Promise<void> {
     const { reader, peers } = this.#group
     reader.sendAll()
-    const load = this.#group.holdsResults ? currentDependencies() : undefined
+    const load = this.#group.passesOn ? currentDependencies() : undefined
     for (const removal of removals) if (removal.kind === 'keys') load?.wrote(removal.group, removal.keys)
     return tracedRemoval(removals, () => peers.removals.remove(removals, signal))
   }

@@ -29,7 +29,7 @@ export async function callInWrite<V> (
     return getUnshared(state, key, maker, 'untagged', { signal })
   }
   // a failure may be for lack of an uncommitted row, and a hanging load may be waiting for the writer's connection
-  const getShared = (): Promise<Outcome<V> | undefined> => outcomeOf(state, () =>
+  const getShared = (): Promise<WatchedValue<V> | undefined> => outcomeOf(state, () =>
     patiently(state, GroupHandle.getOrMake(group, key, signal, () => maker), { timeout: state.settings.loadTimeout })
   ).catch(() => undefined)
   const mayBeTouched = (): boolean => reads.hasTags || state.host.written?.hasWritten(reads.knownSources) === true
@@ -49,12 +49,14 @@ export async function callInWrite<V> (
   return shared?.isTouched === false ? shared.value : own.value
 }
 
-interface Outcome<V> { readonly value: V, readonly isTouched: boolean }
+interface WatchedValue<V> { readonly value: V, readonly isTouched: boolean }
 
 /** Gets a value, and finds out whether the write has touched any value that was read for it. */
-async function outcomeOf<V> (state: GroupState<V>, get: () => Promise<V>): Promise<Outcome<V>> {
+async function outcomeOf<V> (state: GroupState<V>, get: () => Promise<V>): Promise<WatchedValue<V>> {
   const read: Array<[group: string, key: string, tags: readonly string[]]> = []
-  const value = await watchingReads((source, key, tags) => { read.push([source.group.name, key, tags]) }, get)
+  const value = await watchingReads((source, key, tags) => {
+    if (source === state.reads || source.group.passesOn) read.push([source.group.name, key, tags])
+  }, get)
   return { value, isTouched: read.some(each => isTouchedByWrite(state, ...each)) }
 }
 

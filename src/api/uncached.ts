@@ -6,7 +6,8 @@ import { LoadError } from '../base/errors.ts'
 import { lifetime, tagsOption } from '../base/validation.ts'
 import { plainKey } from '../base/variants.ts'
 import { findCached } from '../group/gets/find-cached.ts'
-import { currentDependencies, hasTags, noteRead } from '../group/tags/dependencies.ts'
+import { currentDependencies, hasTags, noteRead, recording } from '../group/tags/dependencies.ts'
+import { BRIEF_TTL } from '../group/tags/lifetime.ts'
 import { MISS } from '../memory/group-memory.ts'
 import { untilAborted } from '../util/abort-signal.ts'
 import { MakerCaller } from '../util/caller.ts'
@@ -20,7 +21,7 @@ import type { Content } from '../memory/types.ts'
 import type { Doubt } from '../group/uncached-calls.ts'
 
 /**
- * Runs a maker in the current async context, and stores nothing. A load that uses the result still inherits its tags.
+ * Runs a maker in the current async context, and stores nothing. A load that uses the result still depends on it.
  * @throws what the maker throws; TimeoutError after `loadTimeout`, unless the group outlasts that
  */
 export async function makeUncached<V> (
@@ -31,13 +32,19 @@ export async function makeUncached<V> (
   const dependencies = currentDependencies()
   noteRead(reads, dependencies, key, undefined)
   noteRead(reads, dependencies, key, { tags: [...maker.tags ?? [], ...group.ownDependencies(key)] })
+  let ttl = maker.ttl ?? group.settings.ttl
   const context: LoadContext<V> = {
     signal: controller.signal,
-    setTtl (ttl) { lifetime('setTtl', ttl) },
+    setTtl (ms) { ttl = lifetime('setTtl', ms) },
     setTags (tags) { noteRead(reads, dependencies, key, { tags: tagsOption('setTags', tags) }) }
   }
-  if (group.outlastsTimeout) return maker.make(context, unshare)
-  return within(clock, loadTimeout, Promise.resolve(maker.make(context, unshare)), () => {
+  const make = async (): Promise<V> => {
+    const value = await recording(group.passesOn ? dependencies : undefined, () => maker.make(context, unshare))
+    noteRead(reads, dependencies, key, { tags: [], ttl: Math.max(ttl, BRIEF_TTL), isResult: true })
+    return value
+  }
+  if (group.outlastsTimeout) return make()
+  return within(clock, loadTimeout, make(), () => {
     controller.abort(new TimeoutError(`the loader did not settle within ${loadTimeout} ms`))
     throw controller.signal.reason
   })

@@ -7,6 +7,8 @@
 //   group     DEL g group          from any value of the group
 //   family    DEL f family         from values with more tags of this family than fit
 //   version   DEL v group version  by this version of the group's code
+//   deadline  DEL e ms             from a value that was set, and expires so long after this one
+//   separator DEL |                what follows was inherited from one value; see tag-bundles.ts
 //
 // Groups, keys and families are hashes of a fixed length, so a dependency is short and reveals no key.
 
@@ -16,7 +18,8 @@ import { dropOldest } from '../util/limits.ts'
 /** The first character of all dependencies, and of no tag of the application. */
 const MARK = '\x7f'
 const MARK_CODE = MARK.charCodeAt(0)
-export type DependencyKind = 'key' | 'any key' | 'group' | 'family' | 'version'
+export type DependencyKind = 'key' | 'any key' | 'group' | 'family' | 'version' | 'deadline' | 'separator'
+export const SEPARATOR = `${MARK}|`
 
 /** Where the group's id ends in a dependency. */
 const GROUP_END = 8
@@ -87,6 +90,16 @@ export function versionDependency (group: string, version: string): string {
   return `${MARK}v${groupId(group)}${version}`
 }
 
+/** A duration, because the clocks of members need not agree. */
+export function deadlineDependency (ms: number): string {
+  return `${MARK}e${Math.max(0, Math.floor(ms))}`
+}
+
+/** The milliseconds in a {@link deadlineDependency}. */
+export function deadlineOf (tag: string): number {
+  return Number(tag.slice(2)) || 0
+}
+
 export function isDependency (tag: string): boolean {
   return tag.charCodeAt(0) === MARK_CODE
 }
@@ -101,13 +114,17 @@ export function kindOf (tag: string): DependencyKind | undefined {
     case 'g': return 'group'
     case 'f': return 'family'
     case 'v': return 'version'
+    case 'e': return 'deadline'
+    case '|': return 'separator'
     default: return undefined
   }
 }
 
-/** The {@link groupId} in a dependency; undefined for a family or an ordinary tag. */
+/** The {@link groupId} in a dependency; undefined if it names no group. */
 export function sourceOf (tag: string): string | undefined {
-  return isDependency(tag) && kindOf(tag) !== 'family' ? tag.slice(2, GROUP_END) : undefined
+  const kind = kindOf(tag)
+  const hasGroup = kind === 'key' || kind === 'any key' || kind === 'group' || kind === 'version'
+  return hasGroup ? tag.slice(2, GROUP_END) : undefined
 }
 
 /** Equal for the dependencies of one kind on one group. */

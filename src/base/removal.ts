@@ -77,7 +77,7 @@ export function sourcesOf (tags: readonly string[]): string[] {
   for (const each of tags) {
     if (!isDependency(each)) continue
     const kind = kindOf(each)
-    if (kind !== 'version' && kind !== 'family') sources.push(each)
+    if (kind === 'key' || kind === 'any key' || kind === 'group') sources.push(each)
     if (kind === 'group') for (const tag of tags) if (isTagLike(tag)) sources.push(each + tag)
   }
   return sources

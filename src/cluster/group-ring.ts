@@ -54,6 +54,7 @@ export class GroupRing {
   private hadMakers = false
   private wereFillsForbidden = false
   private wasSource = false
+  private isNothingPassedOn = false
   private hadMixedVersions = false
   private makerVersions: readonly string[] = []
   private areVariantsElsewhere = false
@@ -117,6 +118,12 @@ export class GroupRing {
     return this.wasSource || this.termsOf(this.view.self)?.isSource === true
   }
 
+  /** See {@link KeyOwners.passesNothingOn}. */
+  get passesNothingOn (): boolean {
+    if (this.version !== this.view.version) this.update()
+    return this.isNothingPassedOn
+  }
+
   /** See {@link KeyOwners.versions}. */
   get versions (): readonly string[] {
     if (this.version !== this.view.version) this.update()
@@ -145,11 +152,11 @@ export class GroupRing {
     return this.allowsFills && !this.hadMakers && !this.wereFillsForbidden
   }
 
-  /** Whether no member loads the group, or has announced {@link GroupTerms.forbidsFills}. */
+  /** Whether no member loads the group, has announced {@link GroupTerms.forbidsFills}, or depends on it. */
   get allowsFills (): boolean {
     if (this.version !== this.view.version) this.update()
     const { self, own } = this.view
-    return this.othersAllowFills && own.isManual !== true && allowFills(this.termsOf(self))
+    return this.othersAllowFills && !this.wasSource && own.isManual !== true && allowFills(this.termsOf(self))
   }
 
   /** The member that is responsible for a key; undefined when no member is, not even this node. */
@@ -288,6 +295,7 @@ export class GroupRing {
     const loaders = all.filter(terms => terms?.hasLoader)
     this.hadMakers ||= [...all, ...adopted].some(terms => terms?.hasLoader === true || terms?.hasClosures)
     this.wereFillsForbidden ||= !all.every(allowFills)
+    this.isNothingPassedOn = all.some(terms => terms?.passesNothingOn)
     this.wasSource ||= [...all, ...adopted].some(terms => terms?.isSource)
     this.loaderVersions = [...new Set(loaders.map(terms => terms?.version ?? ''))].sort()
     this.makerVersions = [...new Set(all.flatMap(terms => terms?.version || []))].sort()

@@ -84,7 +84,8 @@ const FIELDS: readonly Field[] = [
     write: ({ version }) => version ?? '',
     read: version => version === '' ? {} : { version }
   },
-  flag('hasVariants', 'v')
+  flag('hasVariants', 'v'),
+  flag('passesNothingOn', 'n')
 ]
 
 /** Leaves out the defaults at the end. @returns '' if all fields are defaults */

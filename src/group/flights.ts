@@ -9,7 +9,7 @@ import { COST, type CallBudget } from '../base/call-budget.ts'
 import { isExpiry, type Removal } from '../base/removal.ts'
 import { Cancellation, type Abortable } from '../util/cancellation.ts'
 import { ANY_TAG } from '../util/reserved-tags.ts'
-import type { FlightLog, Verdict } from '../invalidation/flight-log.ts'
+import type { FlightLog, Judgement } from '../invalidation/flight-log.ts'
 import type { Content } from '../memory/types.ts'
 
 /** The encoded value that a flight completes with. */
@@ -112,7 +112,7 @@ export class Flight<Kind extends string = string> extends Cancellation {
   }
 
   /** @param tags - undefined = there is no result, which counts as having any tag, and the group's known sources */
-  private judge (tags: readonly string[] | undefined): Verdict | undefined {
+  private judge (tags: readonly string[] | undefined): Judgement | undefined {
     const { rules } = this.table
     if (rules.flightLog.isQuietSince(this.position)) return undefined
     return rules.flightLog.judge(rules.name, tags ?? [ANY_TAG, ...rules.presumedSources(this.key)], this.position)
@@ -143,9 +143,10 @@ export class Flight<Kind extends string = string> extends Cancellation {
     return (this.outdatedFrom ??= this.judge(this.namesOf(result, err))?.from ?? Infinity) < arrival
   }
 
-  private namesOf (result: FlightResult | undefined, err: unknown): readonly string[] | undefined {
-    if (result === undefined) return undefined
-    if (err !== undefined) return [...result.tags, ...this.table.rules.presumedSources(this.key)]
+  private namesOf (result: FlightResult | undefined, err: unknown): readonly string[] {
+    const { rules } = this.table
+    if (result === undefined) return [ANY_TAG, ...rules.presumedSources(this.key, err)]
+    if (err !== undefined) return [...result.tags, ...rules.presumedSources(this.key, err)]
     return result.ttl === 0 ? [ANY_TAG, ...result.tags] : result.tags
   }
 
@@ -237,8 +238,8 @@ interface FlightRules {
   /** The name of the group. */
   readonly name: string
   readonly flightLog: FlightLog
-  /** The sources that the value of a key may have, as far as earlier loads show. */
-  presumedSources (key: string): readonly string[]
+  /** The sources that the value of a key may have: what a failed run has read, or else what earlier loads show. */
+  presumedSources (key: string, err?: unknown): readonly string[]
   readonly budget: Pick<CallBudget, 'bytes'>
   /** Whether a raised bar covers the value of a key, whatever its tags. */
   isBarred (key: string, table: object, kind: string): boolean

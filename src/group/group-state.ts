@@ -3,11 +3,13 @@
 import { NotStartedError, type Logger } from '@libp2p/interface'
 import { Backlog } from '../base/backlog.ts'
 import { CallBudget } from '../base/call-budget.ts'
-import { groupId, isOnKeys, keyDependency, kindOf, sourceOf } from '../base/dependencies.ts'
+import { groupId, isOnKeys, keyDependency, sourceOf } from '../base/dependencies.ts'
 import { PeerUnreachableError, isAnswer, isCircular, isLoadFailure, type KeyErrorInit } from '../base/errors.ts'
+import { readsOf } from '../base/failure-reads.ts'
 import { aliasesOf } from '../base/key-spellings.ts'
 import { sparedBy, type Removal } from '../base/removal.ts'
 import { isVariant, plainKey } from '../base/variants.ts'
+import { askFor } from '../rpc/wire/ask.ts'
 import { LoadTimes, type Usage } from '../usage/index.ts'
 import { GroupMemory } from '../memory/group-memory.ts'
 import { DEFAULT_TTL, MAX_ASKED, MAX_WAITING_GETS, UNSET_TTL } from '../util/constants.ts'
@@ -27,6 +29,7 @@ import type { Member } from '../base/types/group.ts'
 import type { Observer } from '../base/tracing.ts'
 import type { NodeMemory } from '../memory/node-memory.ts'
 import type { Content } from '../memory/types.ts'
+import type { Turn } from '../rpc/turns.ts'
 import type { Clock } from '../util/clock.ts'
 import type { GetFlight } from './gets/get-flight.ts'
 import type { LoadFlight, RunFlight } from './loads/load-flight.ts'
@@ -130,6 +133,7 @@ export class GroupState<V> {
   protected isSource = false
   /** See {@link GroupTerms.readsPrevious}. */
   protected readsPrevious = false
+  private readonly ownersWithoutFills = new Set<string>()
 
   constructor (name: string, settings: GroupSettings<V>, peers: Peers, host: GroupHost) {
     this.name = name
@@ -185,8 +189,8 @@ export class GroupState<V> {
     return keys.map(each => keyDependency(this.name, each))
   }
 
-  presumedSources (key: string): readonly string[] {
-    return [...this.reads.knownSources, ...this.ownDependencies(key)]
+  presumedSources (key: string, err?: unknown): readonly string[] {
+    return [...readsOf(err) ?? this.reads.knownSources, ...this.ownDependencies(key)]
   }
 
   /** The positions that the group may still look up in the {@link FlightLog}. */
@@ -198,12 +202,34 @@ export class GroupState<V> {
     this.memory.invalidateDependents(removal, removal.group === this.name ? sparedBy(removal) : undefined)
   }
 
-  /** Call this when a value depends on a key of this group. */
-  noteDependent (): void {
-    if (this.holdsResults) this.forbidFills()
-    if (this.isSource) return
-    this.isSource = true
-    this.host.onTerms?.()
+  /**
+   * Call this when a value depends on a key of this group. Its sets must then be broadcast, and none may be a fill.
+   * @param missingKey - a key for which a load is about to ask the owner
+   */
+  noteDependent (missingKey?: string): void {
+    if (!this.isSource) {
+      this.isSource = true
+      this.forbidFills()
+      this.host.onTerms?.()
+    }
+    if (missingKey !== undefined && this.transfer.mayBeFilled(this.clock.now())) this.endFillsAtOwner(missingKey)
+  }
+
+  /**
+   * The terms of this member may reach an owner later than its get does. Otherwise a read is outdated:
+   * 1. The owner answers with a miss, and a result is built from that.
+   * 2. The owner stores a fill of the key, of which this member hears nothing.
+   * So an offer to make the value goes ahead of the get, which ends the owner's fills until the terms have arrived.
+   */
+  private endFillsAtOwner (key: string): void {
+    const owner = this.remoteOwner(key)
+    if (owner === undefined || this.ownersWithoutFills.has(owner)) return
+    this.ownersWithoutFills.add(owner)
+    const onTurn = (turn: Turn): void => { turn.release() }
+    this.peers.network.peer(owner).fetch(this.name, key, askFor('get', 'try'), { onTurn }).catch((err: unknown) => {
+      this.ownersWithoutFills.delete(owner)
+      this.host.log('%s was not told to store no fills - %e', owner, err)
+    })
   }
 
   /** Call this at each `getOrSet`, and when a value shows that there has been one. */
@@ -221,16 +247,14 @@ export class GroupState<V> {
     this.host.onTerms?.()
   }
 
-  /**
-   * Whether a load that reads a key depends on it. A group that only `set` fills holds tokens and quotas, which
-   * functions read and set at each call, and its fills are not broadcast.
-   *
-   * @param tags - those of its value. A result may arrive before the terms of its maker, and may outlive them
-   */
-  passesOnKey (key: string, tags: readonly string[]): boolean {
-    const { ring } = this
-    if (!this.holdsResults && tags.some(tag => kindOf(tag) === 'version')) this.noteClosure()
-    return this.holdsResults || ring.mayLoad().includes(ring.owner(key) ?? '')
+  /** The option `passOn`. A process that has not set it follows the members that have. */
+  get passesOn (): boolean {
+    return this.settings.passOn ?? !this.ring.passesNothingOn
+  }
+
+  /** Whether the results of the group's loader may lack a version, so that nothing tells them from values that were set. */
+  get hasUnversionedResults (): boolean {
+    return this.hasLoader ? this.versions.own === undefined : this.ring.versions.includes('')
   }
 
   /** Whether any member is known to have had a loader, a function or closures for the group. */

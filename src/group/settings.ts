@@ -59,8 +59,10 @@ export interface GroupSettings<V> {
   staleWhileRevalidate: number | StaleFor<V>
   staleIfError: number | StaleFor<V>
   errorTtl: number
-  /** Absent by default for a loader or closure, which then keeps its ttl whatever its reads come to. */
+  /** Absent by default for a loader or closure, which then keeps its ttl after a failed read. */
   inheritTags: boolean | undefined
+  /** Absent by default; see {@link GroupState.passesOn}. */
+  passOn: boolean | undefined
   verify: number
   privateKeys: boolean
   hot: false | { maxItems: number, ttl: number, promote: 'always' | 'popular' }
@@ -92,6 +94,7 @@ export const GROUP_OPTIONS: ReadonlyArray<keyof GroupOptions<unknown>> = [
   'staleIfError',
   'errorTtl',
   'inheritTags',
+  'passOn',
   'verify',
   'privateKeys',
   'hot',
@@ -135,6 +138,7 @@ export function groupSettings<V> (options: GroupOptions<V>, classesOfCache?: Cla
     staleIfError: staleOption('staleIfError', known.staleIfError),
     errorTtl: lifetimeOption('errorTtl', known.errorTtl, 0),
     inheritTags: known.inheritTags === undefined ? undefined : booleanOption('inheritTags', known.inheritTags, true),
+    passOn: known.passOn === undefined ? undefined : booleanOption('passOn', known.passOn, true),
     verify: numberOption('verify', known.verify, { fallback: 0, min: 0, max: 1 }),
     privateKeys: booleanOption('privateKeys', known.privateKeys, false),
     hot: hotSettings(known.hot),

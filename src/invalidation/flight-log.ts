@@ -18,14 +18,14 @@ const WHOLE_GROUP = ''
 export type Effect = 'stale' | 'removed'
 
 /** What has happened to a value since a position. */
-export interface Verdict {
+export interface Judgement {
   readonly effect: Effect
   /** The first position at which a removal of the value was in force. */
   readonly from: number
 }
 
 /** The positions between which a removal was in force. `until` is Infinity while its bar is raised. */
-interface Span { readonly removal: Removal, readonly from: number, until: number, isIndexed: boolean }
+interface LoggedSpan { readonly removal: Removal, readonly from: number, until: number, isIndexed: boolean }
 
 /** When any removal of one name was in force. */
 class Track {
@@ -35,7 +35,7 @@ class Track {
   bars = 0
 
   /** Adds spans in the order of their beginnings. A span that was added with its bar raised comes again at its lift. */
-  add ({ from, until, isIndexed }: Span): void {
+  add ({ from, until, isIndexed }: LoggedSpan): void {
     const { bounds } = this
     if (this.bars === 0 && from > (bounds.at(-1) ?? -1)) bounds.push(from, from)
     if (isIndexed) this.bars--
@@ -91,10 +91,10 @@ class GroupTracks {
 
 /** Removals of one kind. Most of them are trimmed before any flight asks, so they are indexed on demand. */
 class SpanIndex {
-  readonly #queue: Span[] = []
+  readonly #queue: LoggedSpan[] = []
   readonly #groups = new Map<string, GroupTracks>()
 
-  push (span: Span): void {
+  push (span: LoggedSpan): void {
     this.#queue.push(span)
   }
 
@@ -168,7 +168,7 @@ export class FlightLog {
   /** Each yields the positions that it may still ask about. */
   readonly readers = new Set<{ positions (): Iterable<number> }>()
   readonly #logs: Record<Effect, EffectLog> = { removed: new EffectLog(), stale: new EffectLog() }
-  readonly #bars = new Set<Span>()
+  readonly #bars = new Set<LoggedSpan>()
   #position = 0
   /** The last position at which a removal was applied, or a bar lifted. */
   #changedAt = -1
@@ -209,20 +209,20 @@ export class FlightLog {
    * Judges a value by its group, its tags and its dependencies. The removal of its own key detaches its flight instead.
    * @returns undefined if no removal that covers the value has been in force since the position
    */
-  judge (group: string, tags: readonly string[], since: number): Verdict | undefined {
+  judge (group: string, tags: readonly string[], since: number): Judgement | undefined {
     if (this.isQuietSince(since)) return undefined
     const removedFrom = since < this.#trimmedAt ? since : this.#logs.removed.firstSince(group, tags, since)
     const from = Math.min(removedFrom, this.#logs.stale.firstSince(group, tags, since))
     return from === Infinity ? undefined : { effect: removedFrom === Infinity ? 'stale' : 'removed', from }
   }
 
-  #lift (bar: Span): void {
+  #lift (bar: LoggedSpan): void {
     if (!this.#bars.delete(bar)) return
     bar.until = this.#changedAt = this.#position
     if (bar.isIndexed) this.#push(bar)
   }
 
-  #push (span: Span): void {
+  #push (span: LoggedSpan): void {
     const { removal } = span
     const { ofKeys, ofOthers } = this.#logs[isExpiry(removal) ? 'stale' : 'removed']
     ;(removal.kind === 'keys' ? ofKeys : ofOthers).push(span)

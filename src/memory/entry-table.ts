@@ -120,6 +120,8 @@ export class EntryTable<V> {
   isSent = new Uint8Array(FIRST_SLOTS)
   // columns on the heap, each only as long as needed for the slots that have a value there
   readonly lease = heapColumn<Lease>()
+  /** When the owner's entry expires, if this copy does so earlier. */
+  readonly ownersEnd = heapColumn<number>()
   readonly longValue = heapColumn<Uint8Array>()
   readonly decoded = heapColumn<DecodedValue<V>>()
 
@@ -128,7 +130,7 @@ export class EntryTable<V> {
   /** Every slot is below this. */
   end = FIRST_SLOT
   size = 0
-  /** The cost of all entries and decoded values. */
+  /** The cost of all entries, the bundles of tags that they share, and decoded values. */
   bytes = 0
   /** Entries and their bytes, by list. */
   readonly itemsIn = new Array<number>(FIRST_SLOT).fill(0)
@@ -285,7 +287,9 @@ export class EntryTable<V> {
     this.isSent[slot] = 0
     this.chain(slot)
     this.move(slot, list, lease)
+    const { sharedBytes } = this.tags
     if (tags.length > 0) this.tags.add(slot, tags)
+    this.countShared(sharedBytes)
     return slot
   }
 
@@ -325,7 +329,10 @@ export class EntryTable<V> {
 
   delete (slot: number): void {
     this.reportCopies(slot)
+    const { sharedBytes } = this.tags
     this.tags.delete(slot)
+    this.countShared(sharedBytes)
+    if (this.ownersEnd[slot] !== undefined) this.ownersEnd[slot] = undefined
     if (this.longValue[slot] !== undefined) this.longValue[slot] = undefined
     this.dropDecoded(slot)
     this.move(slot, NONE, undefined)
@@ -358,7 +365,7 @@ export class EntryTable<V> {
     this.size = this.bytes = this.moving = this.free = 0
     this.end = FIRST_SLOT
     for (const numbers of [this.list, this.#first, this.itemsIn, this.bytesIn]) numbers.fill(0)
-    for (const column of [this.lease, this.longValue, this.decoded, this.kept]) column.length = 0
+    for (const column of [this.lease, this.ownersEnd, this.longValue, this.decoded, this.kept]) column.length = 0
     this.keptSlots.clear()
     this.tags.clear()
     for (let list = NEW; list < FIRST_SLOT; list++) this.older[list] = this.newer[list] = list
@@ -407,6 +414,13 @@ export class EntryTable<V> {
   oldest (list: number): number {
     const slot = this.newer[list] as number
     return slot === list ? NONE : slot
+  }
+
+  /** Counts the bundles of tags that have come or gone. @param before - {@link TagIndex.sharedBytes} before that */
+  private countShared (before: number): void {
+    const more = this.tags.sharedBytes - before
+    this.bytes += more
+    this.node.bytes += more
   }
 
   private count (list: number, items: number, bytes: number): void {

@@ -17,6 +17,7 @@ import {
   type OnOutlived, type Role
 } from './entry-table.ts'
 import { Eviction, type EvictionInit, type Victims } from './eviction.ts'
+import { setIn } from './heap-column.ts'
 import { KEY_REMOVED, MAX_ROWS, type Cause } from './history.ts'
 import { FallbackLease, type Lease, type NewRing, type ReplicaLease } from './lease.ts'
 import { NodeMemory } from './node-memory.ts'
@@ -24,7 +25,6 @@ import { RecordReader } from './records.ts'
 import { RingChange } from './ring-change.ts'
 import { Snapshot, type Selection } from './snapshot.ts'
 import { keysPage, survey, type OwnedKeys, type Survey } from './survey.ts'
-import { NO_TAGS } from './tag-index.ts'
 import type { GroupStats, StaleFor } from '../base/types/group.ts'
 import type { Clock } from '../util/clock.ts'
 import type { AnswerSink, Content, Description, Entry, Hit, MemorySettings, Want } from './types.ts'
@@ -63,7 +63,7 @@ const WITHOUT_CONTACT = { maxItems: MAX_FALLBACKS, ttl: Infinity }
 export class GroupMemory<V> {
   /** What the last successful {@link get} has found. */
   hit: Hit = 'owned'
-  hitTags: readonly string[] = NO_TAGS
+  hitDescription: Description | undefined = undefined
   /** Its key, which is a variant if the plain key has the value of another version. */
   hitKey = ''
   private readonly clock: Clock
@@ -128,19 +128,19 @@ export class GroupMemory<V> {
 
   /**
    * The value for a caller of this process, as the option `clone` promises it. Sets {@link hit}.
-   * @param wantsTags - also sets {@link hitTags}
+   * @param describes - also sets {@link hitDescription}
    * @param canMake - see {@link Versions.variantFor}
    * @throws what the codec throws. The entry is then removed
    */
-  get (key: string, now: number, wantsTags = false, canMake = false): V | typeof MISS {
+  get (key: string, now: number, describes = false, canMake = false): V | typeof MISS {
     const slot = this.find(key, now, 'servable')
     if (slot === NONE) return MISS
     const variant = this.variantAt(slot, key, canMake)
-    if (variant !== undefined) return this.get(variant, now, wantsTags, canMake)
+    if (variant !== undefined) return this.get(variant, now, describes, canMake)
     this.hitKey = key
     const table = this.table
     this.hit = table.lease[slot] !== undefined ? 'copy' : now < (table.freshUntil[slot] as number) ? 'owned' : 'stale'
-    if (wantsTags) this.hitTags = table.tags.tagsOf(slot)
+    if (describes) this.hitDescription = this.describeSlot(slot, now)
     return this.decoder.read(key, slot)
   }
 
@@ -226,12 +226,14 @@ export class GroupMemory<V> {
 
   private describeSlot (slot: number, now: number): Description {
     const table = this.table
+    const ownersEnd = table.ownersEnd[slot]
     return {
       role: table.roleOf(slot),
       lease: table.lease[slot],
       length: table.length[slot] as number,
       tags: table.tags.tagsOf(slot),
       ttl: Math.max(0, (table.freshUntil[slot] as number) - now),
+      ownersTtl: ownersEnd === undefined ? undefined : ownersEnd - now,
       age: Math.max(0, now - (table.loadedAt[slot] as number))
     }
   }
@@ -357,7 +359,8 @@ export class GroupMemory<V> {
     const { bytes, tags, age = 0 } = content
     const { hot, staleWhileRevalidate, staleIfError } = this.settings
     const list = role === 'owned' ? NEW : role === 'copy' ? COPY : FALLBACK
-    let ttl = Math.min(this.ttlOf(content.ttl, age), until - now)
+    const ownersTtl = this.ttlOf(content.ttl, age)
+    let ttl = Math.min(ownersTtl, until - now)
     let maxItems = Infinity
     if (list !== NEW) {
       // fallback values are kept even without a hot cache: if each get of a dead owner's key loaded, its successor
@@ -378,18 +381,20 @@ export class GroupMemory<V> {
       ttl > 0 || this.staleTime(staleWhileRevalidate, bytes) > 0 || this.staleTime(staleIfError, bytes) > 0
     const keyForm = keyFormOf(key)
     const cost = entryCost(keyForm, bytes.length, tags)
+    const needed = cost + table.tags.sharedCostOf(tags)
     let id = 0
-    if (isUseful && cost <= this.capacity) {
+    if (isUseful && needed <= this.capacity) {
       if ((table.itemsIn[list] as number) >= maxItems) this.eviction.evict(table.oldest(list))
-      this.makeRoom(hash, cost, 'any')
+      this.makeRoom(hash, needed, 'any')
       const slot = table.add(list, list === NEW ? undefined : lease, hash, keyForm, bytes.length, tags, cost)
       table.write(slot, key, bytes)
       this.setFreshUntil(slot, now + ttl)
       table.loadedAt[slot] = now - age
+      if (ttl < ownersTtl) setIn(table.ownersEnd, slot, now + ownersTtl)
       table.popularUntil[slot] = popularUntil
       if (list === NEW) this.eviction.admit(slot, content.took)
       id = table.idOf(slot)
-    } else if (isUseful && list === NEW && this.capacity > 0) this.onTooLarge?.(cost)
+    } else if (isUseful && list === NEW && this.capacity > 0) this.onTooLarge?.(needed)
     if (list === NEW) this.onOwned?.(key)
     return id
   }
@@ -426,7 +431,8 @@ export class GroupMemory<V> {
     const cost = entryCost(keyForm, bytes.length, tags)
     const victims = this.settings.copies === 2 ? 'replicas' : 'unneeded'
     this.eviction.delete(this.slotOf(key, true, hash))
-    if (cost > this.capacity || !this.makeRoom(hash, cost, victims)) return
+    const needed = cost + table.tags.sharedCostOf(tags)
+    if (needed > this.capacity || !this.makeRoom(hash, needed, victims)) return
     const slot = table.add(REPLICA, lease, hash, keyForm, bytes.length, tags, cost)
     table.write(slot, key, bytes)
     this.setFreshUntil(slot, now + this.ttlOf(ttl, 0))
@@ -475,7 +481,8 @@ export class GroupMemory<V> {
         this.eviction.delete(previous)
       }
       const cost = entryCost(keyForm, length, tags)
-      if (cost > capacity || !this.makeRoom(hash, cost, victims)) continue
+      const needed = cost + table.tags.sharedCostOf(tags)
+      if (needed > capacity || !this.makeRoom(hash, needed, victims)) continue
       const slot = table.add(isReplica ? REPLICA : NEW, lease, hash, keyForm, length, tags, cost)
       if (length > MAX_PACKED_BYTES) table.write(slot, record.key, record.value)
       else table.copyFrom(slot, record.bytes, record.keyAt)
@@ -538,7 +545,7 @@ export class GroupMemory<V> {
    */
   invalidate (removal: Invalidation, onlyCopies = false): void {
     const table = this.table
-    if (removal.kind === 'tag' && table.tags.size === 0) return
+    if (removal.kind === 'tag' && table.tags.isEmpty) return
     const cause = causeOf(removal)
     if (removal.kind === 'all') {
       if (onlyCopies) return this.clearList(COPY)

@@ -3,10 +3,13 @@
 //
 // The tags of an entry are one JSON text. The index is a hash table in a typed array, with a posting for each tag of
 // each entry. Versions are never looked up, and are read at each hit, so they are in lists that entries share.
+// So are long lists of inherited tags; see bundle-index.ts.
 
 import { kindAndSourceOf, kindOf, sourceOf } from '../base/dependencies.ts'
+import { joinTags, splitTags } from '../base/tag-bundles.ts'
 import { hash32 } from '../util/hash32.ts'
 import { dropOldest } from '../util/limits.ts'
+import { BundleIndex, MEMBER_BYTES } from './bundle-index.ts'
 import { heapColumn, setIn } from './heap-column.ts'
 import { HEAP_FACTOR } from './heap-size.ts'
 
@@ -36,8 +39,9 @@ const MAX_VERSION_LISTS = 1_024
 /** Secret, so that tags cannot be chosen to fall into one bucket. */
 const SEED = Math.random() * 2 ** 32 | 0
 
-/** Bytes of process memory that the tags of an entry take. */
-export function tagsCost (tags: readonly string[]): number {
+/** Bytes of process memory that the tags of an entry take, without the bundles that it shares. */
+export function tagsCost (all: readonly string[]): number {
+  const { loose: tags, bundles } = splitTags(all)
   let cost = 0
   let versions = 0
   let characters = 0
@@ -51,11 +55,12 @@ export function tagsCost (tags: readonly string[]): number {
       if (WIDE_LETTER.test(tag)) width = 2
     }
   }
-  return (cost > 0 ? cost + TEXT_BYTES + HEAP_FACTOR * width * characters : 0) + versions * VERSION_BYTES
+  const shared = versions * VERSION_BYTES + bundles.length * MEMBER_BYTES
+  return (cost > 0 ? cost + TEXT_BYTES + HEAP_FACTOR * width * characters : 0) + shared
 }
 
 export class TagIndex {
-  /** The number of postings. */
+  /** The number of postings, without those of bundles. */
   size = 0
   /** By slot: the entry's versions. Equal lists are usually the same object. */
   readonly versions = heapColumn<readonly string[]>()
@@ -71,8 +76,31 @@ export class TagIndex {
   /** Every posting is below this. */
   #end = 1
   #free = 0
+  /** Made for the first bundle. */
+  #bundles: BundleIndex | undefined = undefined
+
+  get isEmpty (): boolean {
+    return this.size === 0 && this.sharedBytes === 0
+  }
+
+  /** The cost of the bundles. */
+  get sharedBytes (): number {
+    return this.#bundles?.bytes ?? 0
+  }
+
+  /** What an entry with these tags would add to {@link sharedBytes}. */
+  sharedCostOf (tags: readonly string[]): number {
+    let cost = 0
+    for (const bundle of splitTags(tags).bundles) cost += this.#bundleIndex().costOfNew(bundle)
+    return cost
+  }
 
   tagsOf (slot: number): readonly string[] {
+    const bundles = this.#bundles?.bundlesOf(slot)
+    return bundles === undefined ? this.#looseTagsOf(slot) : joinTags(this.#looseTagsOf(slot), bundles)
+  }
+
+  #looseTagsOf (slot: number): readonly string[] {
     const text = this.#texts[slot]
     const versions = this.versions[slot]
     if (text === undefined) return versions ?? NO_TAGS
@@ -83,6 +111,7 @@ export class TagIndex {
 
   /** The tags of an entry as a JSON array; '' if it has none. */
   jsonOf (slot: number): string {
+    if (this.#bundles?.bundlesOf(slot) !== undefined) return JSON.stringify(this.tagsOf(slot))
     const text = this.#texts[slot] ?? ''
     const versions = this.versions[slot]
     if (versions === undefined) return text
@@ -92,18 +121,28 @@ export class TagIndex {
 
   /** Whether an entry has a tag other than a version. */
   has (slot: number, tag: string): boolean {
+    return this.#hasLoose(slot, tag) || this.#bundles?.has(slot, tag) === true
+  }
+
+  #hasLoose (slot: number, tag: string): boolean {
     return this.#texts[slot]?.includes(JSON.stringify(tag)) === true
   }
 
-  /** The entries that have a tag other than a version, the oldest first. */
+  /** The entries that have a tag other than a version. Those that have it in no bundle come first, oldest first. */
   slotsOf (tag: string): number[] {
+    const inBundles = this.#bundles?.slotsOf(tag)
+    const loose = this.#looseSlotsOf(tag)
+    return inBundles === undefined || inBundles.length === 0 ? loose : [...new Set(loose.concat(inBundles))]
+  }
+
+  #looseSlotsOf (tag: string): number[] {
     const slots: number[] = []
     if (this.size === 0) return slots
     const cells = this.#cells
     const hash = hash32(tag, SEED) | 0
     for (let at = this.#buckets[this.#bucketOf(hash)] as number; at !== 0; at = cells[at * WIDTH + NEXT] as number) {
       const slot = cells[at * WIDTH + SLOT] as number
-      if (cells[at * WIDTH + HASH] === hash && slot !== slots.at(-1) && this.has(slot, tag)) slots.push(slot)
+      if (cells[at * WIDTH + HASH] === hash && slot !== slots.at(-1) && this.#hasLoose(slot, tag)) slots.push(slot)
     }
     return slots.reverse()
   }
@@ -111,7 +150,9 @@ export class TagIndex {
   add (slot: number, all: readonly string[]): void {
     const tags: string[] = []
     const versions: string[] = []
-    for (const tag of all) (kindOf(tag) === 'version' ? versions : tags).push(tag)
+    const { loose, bundles } = splitTags(all)
+    if (bundles.length > 0) this.#bundleIndex().add(slot, bundles)
+    for (const tag of loose) (kindOf(tag) === 'version' ? versions : tags).push(tag)
     if (versions.length > 0) setIn(this.versions, slot, this.#shared(versions))
     if (tags.length === 0) return
     setIn(this.#texts, slot, JSON.stringify(tags))
@@ -133,6 +174,7 @@ export class TagIndex {
   }
 
   delete (slot: number): void {
+    this.#bundles?.delete(slot)
     if (this.versions[slot] !== undefined) this.versions[slot] = undefined
     if (this.#texts[slot] === undefined) return
     this.#texts[slot] = undefined
@@ -153,7 +195,12 @@ export class TagIndex {
   clear (): void {
     this.#texts.length = this.versions.length = 0
     this.#firsts = new Int32Array(0)
+    this.#bundles = undefined
     this.#resetPostings()
+  }
+
+  #bundleIndex (): BundleIndex {
+    return (this.#bundles ??= new BundleIndex(Object.assign(new TagIndex(), { onSource: this.onSource }), tagsCost))
   }
 
   #resetPostings (): void {

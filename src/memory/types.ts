@@ -38,6 +38,8 @@ export interface Content {
 /** What the memory knows of a value. A stale one has a `ttl` of 0. */
 export interface Description extends Omit<Content, 'bytes'> {
   age: number
+  /** The time that is left at the owner, if this is a copy that expires earlier. */
+  ownersTtl: number | undefined
   role: Role
   lease: Lease | undefined
   /** Bytes of the encoded value. */

@@ -75,14 +75,16 @@ describe('a value that was built from another', () => {
     })
 
     it(`stays for an hour, whatever else is removed, and when the inner one is loaded again: ${way}`, async () => {
-      const row = await cache(async () => version++, { ttl: '1m' })
+      const row = await cache(async () => version++)
       const page = await cache(row.read)
+      await row.read('k', 'a')
+      cluster.age(0.5 * HOUR)
       await page.read('k', 'a')
       await Promise.all([row.groups.b.remove('other'), cluster.member('b').removeByTag('other')])
       cluster.age(0.8 * HOUR)
       expect([await row.read('k', 'b'), await page.read('k', 'c')]).to.deep.equal([2, 1])
       cluster.age(0.3 * HOUR)
-      expect(await page.read('k', 'c')).to.equal(3)
+      expect(await page.read('k', 'c')).to.equal(2)
     })
 
     it(`stays with inheritTags: false: ${way}`, async () => {
@@ -152,8 +154,8 @@ describe('a value that was built from another', () => {
     expect([await balance(500), await balance(1_100)]).to.deep.equal([2, 2])
   })
 
-  it('does not depend on the keys of a group that only set fills', async () => {
-    const quotas = await cluster.group<number>({ load: undefined })
+  it('does not depend on the keys of a group with passOn: false', async () => {
+    const quotas = await cluster.group<number>({ load: undefined, passOn: false })
     const stock = memoizeAll(cluster, async (_id, at) =>
       quotas[at].set('left', (await quotas[at].get('left') ?? 9) - 1))
     const warnings = await warningsOf('GROUPCACHE_UNCACHED_METHOD', async () => {

@@ -92,7 +92,7 @@ describe('inherited tags', () => {
       expect(await Promise.all(pages.map(page => page('1', 'b')))).to.deep.equal([2, 1, 2])
     })
 
-    it(`bring no ttl, but what is built from a stale value of ${way} is cached for only a second`, async () => {
+    it(`limit what is built from a stale value of ${way} to a second`, async () => {
       const row = await cache(load, { ttl: '1m', staleWhileRevalidate: '1h' })
       const card = memoizeAll(cluster, row)
       const page = memoizeAll(cluster, (id, member) => card[member](id))
@@ -100,8 +100,6 @@ describe('inherited tags', () => {
         const old = await page.a(id)
         version++
         cluster.age(61_000)
-        expect(await page.a(id)).to.equal(old)
-        await Promise.all([card.a.remove(id), page.a.remove(id)])
         // this caller renews the row, so the card gets the stale one
         await Promise.all([row(id, 'a'), sleep(1).then(() => card.a(id))])
         expect([await page.c(id), await sleep(800).then(() => page.a(id))]).to.deep.equal([old, old])

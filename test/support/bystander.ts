@@ -26,8 +26,6 @@ export interface RowWay {
   discardsLate?: boolean
   /** A load is cancelled when its caller aborts, as a store does it. That is an exception too. */
   cancelsAborted?: boolean
-  /** The group has neither a loader nor closures, so pages do not depend on its keys. */
-  isOnlySet?: boolean
   /** Each value has its id as its tag. */
   open (cache: Groupcache, name: string, query: Query, options: GroupOptions<number>): Rows
 }
@@ -75,7 +73,6 @@ export const ROW_WAYS: Readonly<Record<string, RowWay>> = {
   getOrSet: { open: closures(), discardsLate: true },
   "getOrSet with context: 'none'": { open: closures('none') },
   claim: {
-    isOnlySet: true,
     open (cache, name, query, options) {
       const group = cache.group<number>(name, options)
       async function get (id: string): Promise<number> {
@@ -240,7 +237,6 @@ export class Visit {
   }
 
   #dropPagesOf (id: string): void {
-    if (this.#way.isOnlySet === true) return
     for (const [key, { tags }] of this.#cached) {
       if (key.startsWith('page') && tags.includes(id)) this.#cached.delete(key)
     }
@@ -303,6 +299,8 @@ export class Visit {
       ttl: async () => {
         this.#cluster.age(TTL + 1)
         this.#expire('row')
+        // a page lives no longer than its rows
+        for (let row = 0; row < ROWS; row++) this.#dropPagesOf(`mine${row}`)
       },
       write: ({ cache }, id) => cache.write(() => { this.#change(id) }, { tags: [id] }),
       'nested write': ({ cache }, id) => cache.write(async () => {

@@ -478,10 +478,10 @@ export interface GroupOptions<V> {
   copies?: 1 | 2 | undefined
   /**
    * Makes a value depend on the cached values that its loader, function or closure reads. A write of one of them then
-   * reaches both, and the value inherits their tags.
+   * reaches both, the value inherits their tags, and their lifetimes limit its own.
    *
-   * With an explicit `true`, a value that is built from a failed or uncached read is cached for only a second, as that
-   * of a memoized function is. `false` turns all of this off.
+   * With an explicit `true`, a value that is built from a failed read is cached for only a second, as that of a
+   * memoized function is. `false` turns all of this off.
    *
    * @default on
    * @see docs/tags.md#inherited-tags
@@ -489,6 +489,16 @@ export interface GroupOptions<V> {
    * cache.group('greetings', { load: async id => `Hello, ${(await users.get(id)).name}`, inheritTags: false })
    */
   inheritTags?: boolean | undefined
+  /**
+   * With `false`, a result that reads this group gets nothing from it: it does not end with the keys, tags or lifetimes
+   * of its values. That suits tokens, quotas and flags, which a function needs for its work, but does not show.
+   *
+   * @default true, unless another member has set `false`
+   * @see docs/tags.md#values-that-pass-nothing-on
+   * @example
+   * cache.group('tokens', { ttl: '5m', passOn: false })
+   */
+  passOn?: boolean | undefined
   /**
    * Names the code that makes the group's values. A result is used only by processes with the same version, and
    * versions are cached side by side. A removal reaches all of them. What `set` or a claim stores has no version.

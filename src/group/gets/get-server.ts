@@ -96,7 +96,8 @@ export class GetServer<V> {
           (!group.transfer.mayBeFilled(now) || group.memory.roleOf(key) === 'owned')
         const value = this.valueOf(result, mayKeep, mayKeep && group.memory.asked(key, now))
         // the asker may never load itself, but its default of `hedge` follows the load time, and it counts its hits
-        if (!wasCached(result)) value.loadTime = Math.ceil(group.times.typical)
+        if (wasCached(result)) value.age = result.age
+        else value.loadTime = Math.ceil(group.times.typical)
         request.answer(index, value)
       }
     }
@@ -116,8 +117,8 @@ export class GetServer<V> {
     }
     this.forward(load, owner).then(value => {
       if (value !== 'load') {
-        const { format, loadTime } = value ?? {}
-        request.answer(index, value && { ...this.valueOf(value, false, false, format), loadTime })
+        const { format, loadTime, age } = value ?? {}
+        request.answer(index, value && { ...this.valueOf(value, false, false, format), loadTime, age })
       } else if (request.isOpen(index)) this.loads.load(load)
     }).catch((err: unknown) => { request.fail(index, err) }).finally(group.hedging.whenStalled(owner, hedge))
   }

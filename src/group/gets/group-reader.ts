@@ -90,16 +90,16 @@ export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
       throw new CodecError({ action: 'decode', ...group.subject(key), cause })
     }
     if (value === MISS) {
-      dependencies?.beginRead(reads)
+      dependencies?.beginRead(reads, key)
       return MISS
     }
     if (memory.hit === 'copy') counts.hotHits++
     else counts.mainHits++
+    if (isWatched) noteRead(reads, dependencies, key, memory.hitDescription)
     if (memory.hit === 'stale') {
       counts.staleHits++
-      if (isWatched) noteRead(reads, dependencies, key, { tags: memory.hitTags, ttl: 0, age: 0 })
       if (!group.isMemoized) this.loads.refresh(memory.hitKey)
-    } else if (isWatched) noteRead(reads, dependencies, key, { tags: memory.hitTags })
+    }
     return value
   }
 
@@ -109,7 +109,7 @@ export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
   ): V | typeof MISS {
     const { group } = this
     if (unstored === 'overtaken') {
-      dependencies?.beginRead(group.reads)
+      dependencies?.beginRead(group.reads, key)
       return MISS
     }
     group.counts.hotHits++

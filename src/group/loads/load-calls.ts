@@ -2,9 +2,10 @@
 // that one bad key does not fail the others.
 
 import { LoadError, UnknownArgumentsError, isLoadFailure } from '../../base/errors.ts'
+import { readsOf, withReads } from '../../base/failure-reads.ts'
 import { LOAD, traced } from '../../base/tracing.ts'
 import { Cancellation } from '../../util/cancellation.ts'
-import { tagsOfFailures } from '../tags/dependencies.ts'
+import { ANY_TAG, BRIEF_TAG } from '../../util/reserved-tags.ts'
 import { LoadQueue, type QueuedLoad } from './load-queue.ts'
 import { LoadRun } from './load-run.ts'
 import { NestedLoads } from './nested-loads.ts'
@@ -235,9 +236,9 @@ export class LoadCalls<V> {
     else {
       call.failure ??= err as Error
       const isOfSource = isLoadFailure(err) && !(err.cause instanceof UnknownArgumentsError)
+      if (isOfSource) withReads(err, run?.tagsOfFailed(key))
       if (isOfSource && !task.flight.isUnshared) {
-        const tags = run?.tagsOfFailed(key) ?? []
-        tagsOfFailures.set(err, tags)
+        const tags = readsOf(err)?.filter(tag => tag !== ANY_TAG && tag !== BRIEF_TAG) ?? []
         this.backOff.failed(task.flight, err, task.reason, tags)
       }
     }

@@ -1,13 +1,15 @@
 // One run of a loader: its timeout, its signal, its values, and what is measured of it.
 
 import { TimeoutError } from '@libp2p/interface'
-import { withoutDependencies } from '../../base/dependencies.ts'
+import { COST } from '../../base/call-budget.ts'
+import { deadlineDependency, withoutDependencies } from '../../base/dependencies.ts'
 import { LoadError, rootCauseOf, show } from '../../base/errors.ts'
 import { plainKey } from '../../base/variants.ts'
-import { UNSET_TTL } from '../../util/constants.ts'
+import { DEFAULT_TTL, UNSET_TTL } from '../../util/constants.ts'
 import { outside } from '../../util/outside.ts'
-import { ANY_TAG, BRIEF_TAG } from '../../util/reserved-tags.ts'
+import { BRIEF_TAG } from '../../util/reserved-tags.ts'
 import { Dependencies, recording } from '../tags/dependencies.ts'
+import { BRIEF_TTL, jittered } from '../tags/lifetime.ts'
 import { tagsOfLoaded } from '../tags/limit.ts'
 import { warnOfCaughtError, warnOfLoader } from './loader-warnings.ts'
 import type { LoadContext } from '../../base/types/group.ts'
@@ -16,11 +18,6 @@ import type { WatchedLoad } from './cycle-detector.ts'
 import type { FlightResult } from '../flights.ts'
 import type { GroupState } from '../group-state.ts'
 
-/** A value lives up to this fraction shorter than its ttl. */
-const TTL_JITTER = 0.1
-/** Milliseconds for which a value is cached if it was built from a stale one, or from an error. */
-const BRIEF_TTL = 1_000
-
 /** The ttl and tags that a loader last set for a value. Calls after the loader has settled come too late. */
 export interface ValueOptions { ttl?: number | undefined, tags?: readonly string[] | undefined }
 
@@ -28,11 +25,6 @@ export interface ValueOptions { ttl?: number | undefined, tags?: readonly string
 interface LoadedRow extends ValueOptions { value?: unknown, isError?: boolean }
 
 const NO_TAGS: readonly string[] = []
-
-/** Shortens a ttl, so that simultaneous loads do not recur together forever. @param random - from 0 to 1 */
-export function jittered (ttl: number, random: number): number {
-  return ttl >= UNSET_TTL ? ttl : ttl * (1 - TTL_JITTER * random)
-}
 
 export class LoadRun<V> {
   abortedWith: Error | undefined = undefined
@@ -74,6 +66,7 @@ export class LoadRun<V> {
     this.jitter = group.host.random()
     this.isNew = group.memory.roleOf(keys[0] as string) === undefined
     group.counts.loads++
+    group.budget.bytes += COST.run
     group.times.begun(keys, this.begunAt)
   }
 
@@ -173,26 +166,44 @@ export class LoadRun<V> {
     const row = this.rows.get(plainKey(key)) as LoadedRow
     if (row.isError === true) throw new LoadError({ ...this.group.subject(key), cause: row.value })
     const { bytes, isShared } = encoder.encodeResult(key, row.value as V)
-    const loaded = { key, tags: row.tags ?? NO_TAGS, version: this.version }
+    const { ttl: limited, deadline } = this.lifetimeOf(row.ttl ?? settings.ttl)
+    const loaded = { key, tags: row.tags ?? NO_TAGS, version: this.version, deadline }
     const all = tagsOfLoaded(this.group, loaded, this.dependencies, this.keys.length)
     const tags = all ?? NO_TAGS
     const isUncacheable = row.ttl === 0 || all === undefined
-    let ttl = isUncacheable ? 0 : row.ttl ?? settings.ttl
+    let ttl = isUncacheable ? 0 : limited
     if (tags[0] === BRIEF_TAG && ttl > BRIEF_TTL) {
-      ttl = BRIEF_TTL
+      ttl = jittered(BRIEF_TTL, this.jitter)
       const failedGroup = this.dependencies?.failedGroup
       if (failedGroup !== undefined) warnOfCaughtError(this.group.name, failedGroup)
     }
     if (!isShared) return { bytes, ttl: 0, tags, isUncacheable: true, unshared: { value: row.value, ttl } }
     const decoded = encoder.decodesToItself(row.value) ? row.value : undefined
-    return { bytes, ttl: jittered(ttl, this.jitter), tags, took: this.took, isUncacheable, id: 0, decoded }
+    return { bytes, ttl, tags, took: this.took, isUncacheable, id: 0, decoded }
   }
 
   /** The tags and dependencies that a key's value would have had, as far as they are known although it has failed. */
   tagsOfFailed (key: string): readonly string[] {
-    const loaded = { key, tags: this.rows.get(plainKey(key))?.tags ?? NO_TAGS, version: undefined }
-    const tags = tagsOfLoaded(this.group, loaded, this.dependencies, this.keys.length) ?? NO_TAGS
-    return tags.filter(tag => tag !== ANY_TAG && tag !== BRIEF_TAG)
+    const deadline = this.dependencies?.lifetime?.ofFailure(this.group.clock.now())
+    const loaded = { key, tags: this.rows.get(plainKey(key))?.tags ?? NO_TAGS, version: undefined, deadline }
+    return tagsOfLoaded(this.group, loaded, this.dependencies, this.keys.length) ?? [BRIEF_TAG]
+  }
+
+  /** The ttl of a result with its jitter, within what the run has read, and the dependency on its deadline. */
+  private lifetimeOf (own: number): { ttl: number, deadline?: string | undefined } {
+    const lifetime = this.dependencies?.lifetime
+    if (lifetime === undefined) return { ttl: jittered(own, this.jitter) }
+    const { name, clock, ring } = this.group
+    const now = clock.now()
+    // the owner settles a ttl that is unset, unless it is shortened here
+    let known = own === UNSET_TTL ? this.group.settledTtl : own
+    if (known === UNSET_TTL) known = ring.termsElsewhere()?.ttl ?? DEFAULT_TTL
+    const shortened = lifetime.shorten(known, this.jitter, now)
+    lifetime.warnOfCut(name, known)
+    const deadline = lifetime.deadlineAfter(shortened ?? jittered(known, this.jitter), now)
+    if (shortened === undefined) return { ttl: jittered(own, this.jitter), deadline }
+    // a value that ends with its sources is marked, because a loader must not return it again as `previous`
+    return { ttl: shortened, deadline: deadline ?? (this.group.isMemoized ? undefined : deadlineDependency(Infinity)) }
   }
 
   /** Call this when the loader reads the value that it renews, which it may return again. */
@@ -208,6 +219,7 @@ export class LoadRun<V> {
     const key = this.keys[0] as string
     const now = group.clock.now()
     const { abortedWith } = this
+    group.budget.bytes -= COST.run
     const failed = abortedWith === undefined ? 'error' : abortedWith instanceof TimeoutError ? 'timeout' : 'left'
     const outcome = failure === undefined ? 'ok' : failed
     if (failure !== undefined) {

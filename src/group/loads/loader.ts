@@ -3,6 +3,7 @@
 // called for one key, `loadMany` for the keys of one round of the event loop.
 
 import { InvalidParametersError } from '@libp2p/interface'
+import { kindOf } from '../../base/dependencies.ts'
 import { LoadError } from '../../base/errors.ts'
 import { isShortForm } from '../../base/long-keys.ts'
 import { lifetime, tagsOption } from '../../base/validation.ts'
@@ -103,9 +104,8 @@ export class Loader<V> {
         } satisfies Omit<LoadContext<V>, 'signal'>, true)
         const entry = task.previous?.() ??
           (run.isNew ? undefined : group.memory.peek(key, group.clock.now(), 'expired'))
-        // a value that was built from a stale one has to be built again, even if its own data in the database is
-        // unchanged
-        if (entry === undefined || entry.tags[0] === BRIEF_TAG) return make(context)
+        // a value whose sources have ended has to be built again, even if its own data in the database is unchanged
+        if (entry === undefined || entry.tags.some(endsWithSources)) return make(context)
         if (group.versions.variantFor(key, entry.tags, true) !== undefined) return make(context)
         let decoded: V | typeof MISS | undefined
         run.findExpired = () => {
@@ -162,4 +162,8 @@ export class Loader<V> {
     done(undefined, isOfOtherKey ? new LoadError({ ...this.group.subject(key), cause: failure.cause }) : failure)
     return false
   }
+}
+
+function endsWithSources (tag: string): boolean {
+  return tag === BRIEF_TAG || kindOf(tag) === 'deadline'
 }

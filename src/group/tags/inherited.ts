@@ -3,11 +3,18 @@
 import {
   anyKeyDependency, familyDependency, isDependency, kindAndSourceOf, kindOf, sourceOf
 } from '../../base/dependencies.ts'
+import { MIN_BUNDLE, joinTags, type Bundle } from '../../base/tag-bundles.ts'
 import { MAX_TAGS } from '../../util/constants.ts'
 import { ANY_TAG } from '../../util/reserved-tags.ts'
 import type { Reads } from './reads.ts'
 
+/** A load keeps at most this many bundles as they are. The tags of further ones collapse at once. */
+const MAX_BUNDLES = MAX_TAGS / MIN_BUNDLE
+
 export class Inherited {
+  /** The bundles are taken apart only when the load has ended, so the loads that wait share them. */
+  #bundles: Set<Bundle> | undefined = undefined
+  #areBundlesAdded = false
   /** Groups, versions, families and ANY_TAG, which cannot collapse. */
   readonly #fixed = new Set<string>()
   /** Undefined once they have collapsed. */
@@ -23,6 +30,19 @@ export class Inherited {
     this.#reads = reads
   }
 
+  /** The number of tags and bundles that the load holds. */
+  get size (): number {
+    let size = this.#fixed.size + (this.#tags?.size ?? 0) + (this.#bundles?.size ?? 0)
+    for (const keys of this.#keys.values()) size += keys?.size ?? 0
+    return size
+  }
+
+  addBundle (bundle: Bundle): void {
+    this.#bundles ??= new Set()
+    if (this.#bundles.size < MAX_BUNDLES) this.#bundles.add(bundle)
+    else if (!this.#bundles.has(bundle)) for (const tag of bundle) this.add(tag)
+  }
+
   add (tag: string): void {
     const kind = kindOf(tag)
     if (kind === 'any key') this.#collapseKeys(sourceOf(tag) as string)
@@ -35,11 +55,36 @@ export class Inherited {
   /** Whether the value depends on a key, given the dependency on that key. */
   hasKey (dependency: string): boolean {
     const id = sourceOf(dependency) as string
+    this.#addBundledTags()
     return this.#keys.get(id)?.has(dependency) ?? this.#keys.has(id)
   }
 
-  /** Collapses as little as brings the dependencies down to `room`. They stay more if that is impossible. */
-  list (room: number): string[] {
+  /**
+   * Returns the tags of a value: its own, and then the inherited ones. Collapses as little as brings those down to
+   * `room`. They stay more if that is impossible.
+   */
+  list (own: readonly string[], room: number): string[] {
+    this.#addBundledTags()
+    const all = this.#collapsedTo(room - Math.min(this.#bundles?.size ?? 0, Math.floor(room / MIN_BUNDLE)))
+    if (this.#bundles === undefined) return [...new Set(own.concat(all))]
+    const loose = new Set(own.concat(all))
+    const bundles: Bundle[] = []
+    // in an order that does not depend on that of the reads, so that values with the same sources get the same bundles
+    for (const bundle of [...this.#bundles].sort((a, b) => b.length - a.length || (`${a[0]}` < `${b[0]}` ? -1 : 1))) {
+      const rest = bundle.filter(tag => loose.has(tag))
+      if (rest.length < MIN_BUNDLE) continue
+      for (const tag of rest) loose.delete(tag)
+      bundles.push(rest)
+    }
+    return joinTags([...loose], bundles)
+  }
+
+  #addBundledTags (): void {
+    if (!this.#areBundlesAdded) for (const bundle of this.#bundles ?? []) for (const tag of bundle) this.add(tag)
+    this.#areBundlesAdded = true
+  }
+
+  #collapsedTo (room: number): string[] {
     if (this.#fixed.size + this.#keys.size + (this.#tags?.size ?? 0) > room) this.#collapseTags()
     const bySize = Array.from(this.#keys, ([id, keys]) => ({ id, size: keys?.size ?? 0 }))
       .sort((a, b) => b.size - a.size)

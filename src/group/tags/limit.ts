@@ -35,6 +35,8 @@ interface LoadedValue {
   readonly tags: readonly string[]
   /** The dependency on the version that has made it. */
   readonly version: string | undefined
+  /** See {@link Lifetime.deadlineAfter}. */
+  readonly deadline: string | undefined
 }
 
 /**
@@ -44,10 +46,11 @@ interface LoadedValue {
  * @returns undefined if it was built from so many groups that even those do not fit
  */
 export function tagsOfLoaded<V> (
-  group: GroupState<V>, { key, tags, version }: LoadedValue, read: Dependencies | undefined, keys: number
+  group: GroupState<V>, { key, tags, version, deadline }: LoadedValue, read: Dependencies | undefined, keys: number
 ): readonly string[] | undefined {
   const fixed = [...read?.isBrief === true ? [BRIEF_TAG] : [], ...group.ownDependencies(key)]
   if (version !== undefined) fixed.push(version)
+  if (deadline !== undefined) fixed.push(deadline)
   if (tags.length === 0 && read?.inherited === undefined) return fixed
   if (tags.length > MAX_TAGS) {
     const problem = 'made a value with too many tags, so the removal of any tag removes it'
@@ -55,11 +58,7 @@ export function tagsOfLoaded<V> (
     tags = [ANY_TAG]
   } else if (tags.some(tag => OBJECT_IN_TAG.test(tag))) tags = [...new Set([...tags, ANY_TAG])]
   const room = Math.min(Math.max(MIN_INHERITED, INHERITED_PER_RUN / keys), MAX_TAGS - fixed.length - tags.length)
-  let all = [...fixed, ...tags]
-  if (read?.inherited !== undefined) {
-    const own = new Set(all)
-    all = [...own].concat(read.inherited.list(room).filter(tag => !own.has(tag)))
-  }
+  let all = read?.inherited?.list([...fixed, ...tags], room) ?? [...fixed, ...tags]
   if (all.length > MAX_TAGS) all = [...new Set(all.map(collapsed))]
   return all.length > MAX_TAGS ? undefined : all
 }

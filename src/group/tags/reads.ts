@@ -2,12 +2,16 @@
 // That decides whether a caller waits for a load in progress; see api/memoize-in-write.ts and flights.ts.
 
 import { anyKeyDependency, groupDependency, groupId } from '../../base/dependencies.ts'
+import type { Clock } from '../../util/clock.ts'
 
 interface ReadGroup {
   readonly name: string
   readonly versions: { readonly own: string | undefined, inherits (dependency: string): boolean }
-  passesOnKey (key: string, tags: readonly string[]): boolean
-  noteDependent (): void
+  readonly clock: Clock
+  readonly budget: { bytes: number }
+  readonly passesOn: boolean
+  readonly hasUnversionedResults: boolean
+  noteDependent (missingKey?: string): void
 }
 
 export class Reads {

@@ -3,7 +3,7 @@
 import { isVariant } from '../../base/variants.ts'
 import { MAX_TAGS, UNSET_TTL } from '../../util/constants.ts'
 import { FAILED, RELEASED, type LoadRequest } from '../loads/load-request.ts'
-import { jittered } from '../loads/load-run.ts'
+import { jittered } from '../tags/lifetime.ts'
 import type { GroupState } from '../group-state.ts'
 import type { LoadSteps } from '../loads/load-steps.ts'
 import type { Turn } from '../../rpc/turns.ts'

@@ -34,7 +34,7 @@ const MAX_TAG_LENGTH = 255
 
 export interface KeyvGroupcacheOptions extends Pick<
   GroupOptions<unknown>,
-  'maxBytes' | 'maxValueBytes' | 'hot' | 'copies' | 'hedge' | 'privateKeys' | 'version'
+  'maxBytes' | 'maxValueBytes' | 'hot' | 'copies' | 'hedge' | 'privateKeys' | 'version' | 'passOn'
 > {
   /**
    * Name of the group. Stores with the same name share their values, and the options of the first of them. A later one

@@ -4,6 +4,7 @@ import { SERVE, traceOf, traced, type Carrier } from '../../base/tracing.ts'
 import { writeFrame } from '../messages/message.ts'
 import { TURN } from '../messages/read.ts'
 import { FrameType, Status, type Failure } from '../wire/frames.ts'
+import { UNSET_TTL } from '../../util/constants.ts'
 import { toFailure } from '../wire/remote-failure.ts'
 import type { StreamTurns } from '../turns.ts'
 import type { Ask, Grant, Value } from '../wire/ask.ts'
@@ -38,7 +39,7 @@ export class ServedGet {
   readonly keys: readonly string[]
   /** How many keys are neither answered nor cancelled. */
   open: number
-  /** Set by the handler: the answers include the ages of their values. */
+  /** Set by the handler: the answers include the ages of their values, also of those that never expire. */
   sendsAge = false
   /** To be set by a handler that leaves keys open. Called for each key that the peer does not want any more. */
   onCancel: ((index: number, reason: Error) => void) | undefined = undefined
@@ -86,7 +87,10 @@ export class ServedGet {
     const id = (this.id + index) >>> 0
     try {
       if (!isClosed && value === undefined) outbox.frames.frame(FrameType.miss, id)
-      if (!isClosed && value !== undefined) outbox.frames.value(id, value, this.sendsAge ? value.age : undefined)
+      if (!isClosed && value !== undefined) {
+        // the age and the time that is left make up the whole ttl, which limits the results that are built from it
+        outbox.frames.value(id, value, this.sendsAge || value.ttl < UNSET_TTL ? value.age : undefined)
+      }
     } catch (err) {
       this.fail(index, err)
       return

@@ -6,6 +6,9 @@ import {
   CodecError, ConnectionLostError, GroupNotFoundError, InvalidationIncompleteError, LoadError, OverloadedError,
   ValueTooLargeError, messageOf, rootCauseOf, type HttpFields
 } from '../../base/errors.ts'
+import { anyKeyDependency, familyDependency, isDependency, kindOf, sourceOf } from '../../base/dependencies.ts'
+import { readsOf, withReads } from '../../base/failure-reads.ts'
+import { ANY_TAG, BRIEF_TAG } from '../../util/reserved-tags.ts'
 import { parsePeerId } from '../../transport/addresses.ts'
 import { messagePack } from '../../memory/codec/index.ts'
 import { MAX_DETAILS_BYTES, Status, type Failure } from './frames.ts'
@@ -13,7 +16,7 @@ import { MAX_DETAILS_BYTES, Status, type Failure } from './frames.ts'
 /** Converts a local error into the failure that the requester is sent. */
 export function toFailure (err: unknown): Failure {
   if (err instanceof LoadError) {
-    return { status: Status.loadFailed, message: messageOf(err.cause), details: detailsOf(err.cause) }
+    return { status: Status.loadFailed, message: messageOf(err.cause), details: detailsOf(err.cause, readsOf(err)) }
   }
   if (err instanceof CodecError) return { status: Status.codecFailed, message: messageOf(err.cause) }
   if (err instanceof ValueTooLargeError) return { status: Status.valueTooLarge, message: `${err.bytes} ${err.limit}` }
@@ -35,15 +38,18 @@ const HIDDEN_FIELDS = ['name', 'circle']
 const HIDDEN = { configurable: true, writable: true }
 /** Limit on one property: enough for a `code` or a `status`, not for the whole request that failed. */
 const MAX_DETAIL_BYTES = 1_024
+/** The detail with what the failed run had read. No error's property is sent under this name, and 1.0 ignores it. */
+const READS = 'cause'
+const MAX_READS_BYTES = MAX_DETAILS_BYTES / 2
 
 /**
  * Encodes an error's plain-data properties other than its message: `code`, `status` and the like, even if inherited.
  * Includes its name or class name, unless that is 'Error', and the message of its innermost cause, for the log.
  */
-function detailsOf (thrown: unknown): Uint8Array | undefined {
-  if (typeof thrown !== 'object' || thrown === null) return undefined
-  const details: Record<string, unknown> = {}
-  let left = MAX_DETAILS_BYTES - 3
+function detailsOf (thrown: unknown, reads: readonly string[] = []): Uint8Array | undefined {
+  const details: Record<string, unknown> = reads.length === 0 ? {} : { [READS]: fittingReads(reads) }
+  if (typeof thrown !== 'object' || thrown === null) return reads.length === 0 ? undefined : codec.encode(details)
+  let left = MAX_DETAILS_BYTES - (reads.length === 0 ? 3 : codec.encode(details).byteLength)
   for (const name of new Set([...HIDDEN_FIELDS, ...Object.keys(thrown), ...HTTP_FIELDS])) {
     try {
       const own = (thrown as Record<string, unknown>)[name]
@@ -62,6 +68,32 @@ function detailsOf (thrown: unknown): Uint8Array | undefined {
   const isWrapper = cause !== rootCauseOf(thrown, 0)
   if (isWrapper && codec.encode({ cause }).byteLength <= Math.min(left, MAX_DETAIL_BYTES)) details.cause = cause
   return Object.keys(details).length === 0 ? undefined : codec.encode(details)
+}
+
+/** If the reads are too many, keys stand for any key of their groups, and tags for their families. */
+function fittingReads (reads: readonly string[]): readonly string[] {
+  const fits = (tags: readonly string[]): boolean => codec.encode({ [READS]: tags }).byteLength <= MAX_READS_BYTES
+  if (fits(reads)) return reads
+  const widened = [...new Set(reads.map(tag => {
+    if (kindOf(tag) === 'key') return anyKeyDependency(sourceOf(tag) as string)
+    return isDependency(tag) || tag === ANY_TAG || tag === BRIEF_TAG ? tag : familyDependency(tag)
+  }))]
+  return fits(widened) ? widened : [BRIEF_TAG]
+}
+
+/** The reads in the details of a failure; undefined if there are none, or they are no list of tags. */
+function readsIn (details: Uint8Array | undefined): readonly string[] | undefined {
+  try {
+    const reads = details && codec.decode(details)[READS]
+    return Array.isArray(reads) && reads.every(isTag) ? reads : undefined
+  } catch {
+    // newer members may write more than is understood here
+    return undefined
+  }
+}
+
+function isTag (tag: unknown): tag is string {
+  return typeof tag === 'string' && tag !== '' && tag.isWellFormed() && Buffer.byteLength(tag) <= 255
 }
 
 /** The error's own name, or else the name of its class, since few classes set `name`. */
@@ -124,7 +156,7 @@ export function toError (failure: Failure, group: string, key: string, peerId: P
   const subject = { group, key, peerId }
   switch (status) {
     case Status.loadFailed:
-      return new LoadError({ ...subject, displayName, cause })
+      return withReads(new LoadError({ ...subject, displayName, cause }), readsIn(details))
     case Status.codecFailed:
       return new CodecError({ ...subject, cause, action: 'encode' })
     case Status.valueTooLarge: {
