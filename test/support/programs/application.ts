@@ -137,7 +137,8 @@ export class Application {
     if (this.hasEnded) throw new Error('the process has ended')
     if (result !== undefined) return history.checkResult(read, result)
     if (hasJoined) history.expectMiss(read)
-    return history.valueOfMiss(call, read)
+    // a missing value has no tags
+    return history.valueOfMiss({ ...call, names: call.names.filter(name => !name.startsWith('tag:')) }, read)
   }
 
   #beginRead (call: Call, transaction?: Transaction): Read {

@@ -13,8 +13,9 @@ export class Lifetime {
   #longest: number
   readonly #begin: number
   readonly #isSet: boolean
-  /** When the first value that it was built from, and that was set, may end. */
+  /** The range in which the first value ends that it was built from, at any depth, and that was set. */
   #earliestSetEnd = Infinity
+  #latestSetEnd = Infinity
 
   /** @param begin - the time at which its run or its set begins */
   constructor (begin: number, ttl: number, isSet: boolean) {
@@ -29,7 +30,7 @@ export class Lifetime {
   start (now: number, parts: readonly Lifetime[]): void {
     for (const part of parts) this.#limitBy(part)
     this.earliestEnd = Math.min(this.earliestEnd, this.#begin + this.#shortest, this.#earliestSetEnd)
-    this.latestEnd = Math.min(this.latestEnd, now + this.#longest + SLACK)
+    this.latestEnd = Math.min(now + this.#longest, this.#latestSetEnd) + SLACK
   }
 
   /** @param isCertain - false if the touch may have missed the value */
@@ -45,5 +46,7 @@ export class Lifetime {
   #limitBy (part: Lifetime): void {
     this.#earliestSetEnd = Math.min(this.#earliestSetEnd, part.#isSet ? part.earliestEnd : part.#earliestSetEnd)
     this.#shortest = Math.min(this.#shortest, part.#shortest * AFTER_JITTER)
+    this.#latestSetEnd = Math.min(this.#latestSetEnd, part.#isSet ? part.latestEnd : part.#latestSetEnd)
+    this.#longest = Math.min(this.#longest, part.#longest)
   }
 }

@@ -29,15 +29,13 @@ const hasTags = ({ hasTags }: Setup): boolean => hasTags
 const hasLoader = ({ kind }: Setup): boolean => kind === 'load' || kind === 'loadMany'
 const hasNoLoader = (setup: Setup): boolean => !hasLoader(setup) && setup.kind !== 'memoize'
 const isNotMemoized = ({ kind }: Setup): boolean => kind !== 'memoize'
-/** A group that only `set` or claims fill does not pass on its keys. */
-const passesOnKeys = ({ kind }: Setup): boolean => kind !== 'set' && kind !== 'claim'
 
 function read (run: Step['run'], fits: Step['fits'] = always): Step {
   return { is: 'read', run, fits, fitsScript: hasNoLoader }
 }
 
 function page (name: PageName, fits: Step['fits'] = always): Step {
-  return { ...read(app => app.page(name), setup => passesOnKeys(setup) && fits(setup)), fitsScript: never }
+  return { ...read(app => app.page(name), fits), fitsScript: never }
 }
 
 function pageOfTenant (name: PageName, tenant: string): Step {
@@ -109,6 +107,7 @@ export const STEPS = {
   'list()': page('list'),
   'site()': page('site'),
   'catalogue()': page('catalogue'),
+  'lookUp()': page('lookUp', hasNoLoader),
   'rate()': page('rate'),
   'filler()': page('filler'),
   'primer()': page('primer'),
@@ -117,6 +116,7 @@ export const STEPS = {
   'card()': page('card'),
   'agenda()': page('agenda'),
   'archive()': page('archive'),
+  'guarded()': page('guarded'),
   'invoices() of acme': pageOfTenant('invoices', 'acme'),
   'invoices() of bolt': pageOfTenant('invoices', 'bolt'),
   'polled(), 5 times': { ...page('polled'), async run (app) { for (let i = 0; i < 5; i++) await app.page('polled') } },
