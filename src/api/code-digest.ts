@@ -36,7 +36,8 @@ export function digestOfCode (entry: string | undefined, creator: string | undef
     const isTool = file === script && isInstalled(file)
     const root = findPackage(isTool ? join(cwd, 'package.json') : file)
     // the integrations of this package create caches for the application
-    if (root === undefined ? !isTool : file === script || manifestOf(root).name !== 'groupcache') roots.add(root ?? file)
+    const isIntegration = file !== script && root !== undefined && manifestOf(root).name === 'groupcache'
+    if (root === undefined ? !isTool : !isIntegration) roots.add(root ?? file)
   }
   const reader = new CodeReader(files)
   const digests: string[] = []
@@ -92,7 +93,7 @@ class CodeReader {
 
   #mayHoldCode (folder: string): boolean {
     const name = basename(folder)
-    return name !== 'node_modules' && (!name.startsWith('.') || this.#running.some(file => file.startsWith(folder + sep)))
+    return name.startsWith('.') ? this.#running.some(file => file.startsWith(folder + sep)) : name !== 'node_modules'
   }
 
   #listFolder (folder: string): Dirent[] {

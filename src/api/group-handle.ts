@@ -89,7 +89,8 @@ export class GroupHandle<V> implements Group<V> {
       const { reader, clock } = this.#group
       key = storedKey(key, this.#group)
       const held = peekOrMiss(this.#group, key, true)
-      return held === MISS ? await new Batch(reader, [key], 'value', { counted }).run(undefined, clock.now()) as V : held
+      if (held !== MISS) return held
+      return await new Batch(reader, [key], 'value', { counted }).run(undefined, clock.now()) as V
     },
     claim: (key: string, options?: GetOptions) => claim(this.#group, this.#host, key, options, { counted: 'nothing' }),
     /** A claim that waits for no stalled member. Its value must not be undefined. */

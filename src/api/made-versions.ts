@@ -4,7 +4,7 @@ import { kindOf } from '../base/dependencies.ts'
 import { currentDependencies, watchingReads } from '../group/tags/dependencies.ts'
 import type { GroupState } from '../group/group-state.ts'
 
-/** Runs `make`. @returns its result, and the dependencies on the group's version and on those of all that it has read */
+/** Runs `make`. @returns its result, and the dependencies on the versions of the group and of all that was read */
 export async function makeWithVersions<V, T> (
   { versions }: GroupState<V>, make: () => T | Promise<T>
 ): Promise<{ value: T, versions: string[] }> {

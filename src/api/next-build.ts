@@ -22,7 +22,8 @@ export function findNextBuildId (): string | undefined {
   if (buildId !== undefined) return buildId
   const bundles = callersOf(findNextBuildId, MAX_CALLERS).flatMap(caller => caller.getFileName() ?? [])
   const folder = [...bundles.flatMap(foldersAbove), '.next'].find(each => readSystemFile(join(each, 'BUILD_ID')) !== '')
-  return buildId = folder === undefined ? undefined : buildIdIn(folder)
+  if (folder !== undefined) buildId = buildIdIn(folder)
+  return buildId
 }
 
 /** With the option `deploymentId`, all builds have the same BUILD_ID. */

@@ -214,7 +214,8 @@ function wrapped<V> (inner: Codec<V>, wrap: (inner: Codec<V>) => Codec<V>): Code
   // `codec: json` lacks its call, and would ignore the classes
   if (([bytes, json, messagePack] as unknown[]).includes(wrap)) refuse('codec', `the result of ${wrap.name}()`, wrap)
   if ('encode' in wrap) refuse('codec', 'an object, or a function that wraps the default codec', wrap)
-  const outer = wrapKeepingMarks(inner, given => codecOption(objectOption('the result of codec', wrap(given)), new Listing()))
+  const outer = wrapKeepingMarks(inner, given =>
+    codecOption(objectOption('the result of codec', wrap(given)), new Listing()))
   const format = nameOption('codec.format', `${nameOption('codec.format', outer.format)} ${formatOf(inner)}`)
   return { ...outer, format }
 }

@@ -107,7 +107,7 @@ export class Versions {
       host.onTerms?.()
     }
     if ((this.#variants === undefined && !ring.hasVariants) || isVariant(key)) return undefined
-    return this.#variants === undefined ? variantOf(key, digestOfVersion(settings.version)) : key + this.#variants.suffix
+    return key + (this.#variants?.suffix ?? variantOf('', digestOfVersion(settings.version)))
   }
 
   /** Whether anything suggests that a key has a value of another version. */

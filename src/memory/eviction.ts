@@ -24,7 +24,7 @@ import type { NodeMemory } from './node-memory.ts'
 import type { MemorySettings } from './types.ts'
 import type { Clock } from '../util/clock.ts'
 
-/** What may be dropped to make room. Expired and unusable values, unread decoded values and delivered values always may. */
+/** What may be dropped to make room. Expired, unusable, delivered and unread decoded values always may. */
 export type Victims = 'unneeded' | 'replicas' | 'any'
 
 /** As in groupcache: in a full cache, copies give way once they take more than this part of what owned values take. */

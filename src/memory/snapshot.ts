@@ -82,7 +82,9 @@ export class Snapshot {
    * @param accepts - the values that it refuses are left out
    * @returns undefined if there are no more
    */
-  next (now: number, maxBytes: number, withStale = false, accepts?: (bytes: Uint8Array) => boolean): PackedBatch | undefined {
+  next (
+    now: number, maxBytes: number, withStale = false, accepts?: (bytes: Uint8Array) => boolean
+  ): PackedBatch | undefined {
     const table = this.table
     const freshAt = withStale ? now - table.maxStale : now
     const slots: number[] = []

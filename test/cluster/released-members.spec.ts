@@ -32,7 +32,10 @@ describe('members of the last release and of today', function () {
 
   before(async function () {
     if (!hasReleased()) this.skip()
-    create = { released: (await importReleased()).createGroupcache, new: options => createGroupcache({ release: false, ...options }) }
+    create = {
+      released: (await importReleased()).createGroupcache,
+      new: options => createGroupcache({ release: false, ...options })
+    }
   })
   beforeEach(() => {
     cluster = randomUUID()
@@ -144,9 +147,10 @@ describe('members of the last release and of today', function () {
   it('open each other\'s folders, with Temporal values', async () => {
     await using folder = await mkdtempDisposable(`${tmpdir()}/groupcache-released-`)
     const at = Temporal.Instant.from('2027-01-08T10:00:00.000000001Z')
-    const run = async (version: Version, items: number, work: (group: Group<unknown, undefined>) => Promise<void>): Promise<void> => {
+    type Work = (group: Group<unknown, undefined>) => Promise<void>
+    const run = async (version: Version, items: number, work: Work): Promise<void> => {
       const { node } = await join(version, version, { folder: folder.path })
-      const group = node.group<unknown>('times', { classes: version === 'released' && items === 0 ? [Temporal.Instant] : [] })
+      const group = node.group<unknown>('times', { classes: items === 0 ? [Temporal.Instant] : [] })
       await until(() => group.stats().items === items)
       await work(group)
       await members.pop()?.node.stop()
@@ -157,7 +161,9 @@ describe('members of the last release and of today', function () {
       await group.set('old', at)
     })
     await run('new', 2, async group => { expect(await group.get('old')).to.be.instanceOf(Temporal.Instant) })
-    await run('released', 1, async group => { expect(await group.getMany(['old', 'plain'])).to.deep.equal([undefined, 1]) })
+    await run('released', 1, async group => {
+      expect(await group.getMany(['old', 'plain'])).to.deep.equal([undefined, 1])
+    })
   })
 
   it('keep the results of different versions apart, and remove them all', async () => {

@@ -99,7 +99,8 @@ describe('the option classes', () => {
     const cluster = await startCluster(['store', 'a', 'b'], name =>
       name === 'store' ? { store: true } : { weight: 0, classes: [Price] })
     let runs = 0
-    const [a, b] = (['a', 'b'] as const).map(name => cluster.member(name).memoize('price', () => { runs++; return new Price() }))
+    const [a, b] = (['a', 'b'] as const)
+      .map(name => cluster.member(name).memoize('price', () => { runs++; return new Price() }))
     await sleep(2_000)
     assert.deepEqual([await a?.(), await b?.(), runs], [new Price(), new Price(), 1])
     const asJson = cluster.member('a').memoize('json', () => new Price(), { codec: json() })

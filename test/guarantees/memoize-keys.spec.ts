@@ -132,11 +132,13 @@ describe('the key of a memoized call', () => {
   })
 
   it('is not used for the second class of a name, or for an object with hidden properties', async () => {
-    const queryOf = (tenant: string): object => new (class Query { year = 2027; get tenant (): string { return tenant } })()
+    const queryOf = (tenant: string): object =>
+      new (class Query { year = 2027; get tenant (): string { return tenant } })()
     const hidden = (tenant: string): object => Object.defineProperty({}, 'tenant', { value: tenant })
     const fn = await counter()
     await warningsOf('GROUPCACHE_AMBIGUOUS_ARGUMENT', async () => {
-      expect(await runsFor(fn, [queryOf('north'), queryOf('south'), hidden('north'), hidden('south')])).to.deep.equal([1, 2, 3, 4])
+      expect(await runsFor(fn, [queryOf('north'), queryOf('south'), hidden('north'), hidden('south')]))
+        .to.deep.equal([1, 2, 3, 4])
     })
   })
 

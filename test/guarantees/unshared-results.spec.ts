@@ -28,7 +28,9 @@ describe('a result that is not data', () => {
         await sleep(100)
         return cart
       }
-      const loaders = { load: { load: query }, loadMany: { loadMany: (keys: string[]) => Promise.all(keys.map(query)) } }
+      const loaders = {
+        load: { load: query }, loadMany: { loadMany: (keys: string[]) => Promise.all(keys.map(query)) }
+      }
       const gets = cluster.names.map(name => {
         const cache = cluster.member(name)
         if (way === 'memoize') return cache.memoize(way, (_key: string) => query())
@@ -44,8 +46,8 @@ describe('a result that is not data', () => {
           expect(new Set(carts).intersection(made).size).to.equal(10)
         }
       })
-      expect(warnings).to.deep.equal(
-        [`"${way}" runs uncached because the value is an instance of Cart: add Cart to the option \`classes\`, or return plain data`])
+      expect(warnings).to.deep.equal([`"${way}" runs uncached because the value is an instance of Cart: ` +
+        'add Cart to the option `classes`, or return plain data'])
       for (const name of cluster.names) {
         const { items, loadErrors, uncached } = cluster.member(name).group(way).stats()
         expect([items, loadErrors, uncached.result]).to.deep.equal([0, 0, 20])
@@ -119,9 +121,10 @@ describe('a result that is not data', () => {
     const cluster = await startCluster(['a', 'b'], { classes: [Listed] })
     const results: unknown[] = []
     const finds = cluster.names.map(name => cluster.member(name).memoize('any', (index: number) => results[index]))
-    await warningsOf(CODE, () => fc.assert(fc.asyncProperty(value, async result => {
+    const property = fc.asyncProperty(value, async result => {
       const index = results.push(result) - 1
       for (const find of [...finds, ...finds, ...finds]) expect(shown(await find(index))).to.equal(shown(result))
-    }), { numRuns: 150 }))
+    })
+    await warningsOf(CODE, async () => { await fc.assert(property, { numRuns: 150 }) })
   })
 })

@@ -20,7 +20,8 @@ const WAYS: Record<string, Open> = {
     return { group, get: key => group.get(key) }
   },
   loadMany (cache, make, options) {
-    const group = cache.group<string>('g', { ...options, loadMany: keys => Promise.all(keys.map(async key => make(key))) })
+    const loadMany = (keys: string[]): Promise<string[]> => Promise.all(keys.map(async key => make(key)))
+    const group = cache.group<string>('g', { ...options, loadMany })
     return { group, get: key => group.get(key) }
   },
   getOrSet (cache, make, options) {
@@ -114,7 +115,7 @@ describe('versions', () => {
   }
 
   for (const [way, open] of Object.entries({ ...WAYS, wrap: openWrap })) {
-    it(`load each result once, also after the other version's have expired, and in a later process: ${way}`, async () => {
+    it(`load each result once, also after the other's have expired, and in a later process: ${way}`, async () => {
       cluster = await startCluster<Name>(['old', 'new'], name => ({ release: name === 'old' ? 1 : 2 }))
       const old = open(cluster.member('old'), maker('old'), { ttl: '1m', hot: false })
       const next = open(cluster.member('new'), maker('new'), { ttl: '1m', hot: false })
@@ -168,7 +169,8 @@ describe('versions', () => {
 
   it('of wrap() stay with a renewed value, and leave a value that was set alone', async () => {
     cluster = await startCluster<Name>(['old', 'new'], name => ({ release: name }))
-    const [old, next] = cluster.names.map(name => new Keyv({ store: new KeyvGroupcache(cluster.member(name)) })) as [Keyv, Keyv]
+    const [old, next] = cluster.names
+      .map(name => new Keyv({ store: new KeyvGroupcache(cluster.member(name)) })) as [Keyv, Keyv]
     await old.set('cart', 'full')
     for (const made of ['old', 'renewed']) {
       await wrap(old, 'page', () => made, { ttl: '1m', refreshThreshold: '2m', context: 'caller' })

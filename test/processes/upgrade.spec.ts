@@ -35,7 +35,8 @@ describe(`an upgrade from the last release on Node.js ${OLDEST_NODE}`, function 
 
   async function start ({ node, entry }: Release, options: Partial<ServiceOptions>): Promise<[Service, string[]]> {
     const env = { ...process.env, GROUPCACHE_RELEASE: 'one for both' }
-    const child = spawn(node, [join(folder, 'service.mjs'), entry.href], { env, stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
+    const args = [join(folder, 'service.mjs'), entry.href]
+    const child = spawn(node, args, { env, stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
     const calls = new IpcCalls(entry.href, (message, onSent) => child.send(message, onSent))
     child.on('message', answer => { calls.onAnswer(answer as Answer) })
     children.push(child.on('exit', code => { calls.end(new Error(`the service has ended with ${code}`)) }))

@@ -46,30 +46,36 @@ describe('the digest of the code', () => {
   }
 
   it('is the same in every folder, however the package is started', () => {
-    const entries = ['shop/dist/web.js', 'shop/dist/web', 'shop/dist/jobs/worker.js', 'shop', 'node_modules/runner/cli.js']
-    expect([...new Set(entries.map(entry => digestWith({}, entry, 'shop/src/helper.ts')))]).to.deep.equal([digestWith({})])
+    const entries =
+      ['shop/dist/web.js', 'shop/dist/web', 'shop/dist/jobs/worker.js', 'shop', 'node_modules/runner/cli.js']
+    expect([...new Set(entries.map(entry => digestWith({}, entry, 'shop/src/helper.ts')))])
+      .to.deep.equal([digestWith({})])
   })
 
   it('changes with a script, a manifest, the lock file and a package of the workspace', () => {
-    const files = ['shop/src/helper.ts', 'shop/new.cjs', 'shop/dist/package.json', 'package-lock.json', 'models/user.js']
+    const files =
+      ['shop/src/helper.ts', 'shop/new.cjs', 'shop/dist/package.json', 'package-lock.json', 'models/user.js']
     const digests = [digestWith({}), ...files.map(file => digestWith({ [file]: '{ }' }))]
     expect(new Set(digests).size).to.equal(digests.length)
   })
 
   it('ignores data, hidden folders, links and installed packages', () => {
-    const files = ['shop/db.json', 'shop/out.log', 'shop/.output/server.js', 'other/cache.js', 'node_modules/lodash/index.js']
+    const files =
+      ['shop/db.json', 'shop/out.log', 'shop/.output/server.js', 'other/cache.js', 'node_modules/lodash/index.js']
     expect(digestWith(Object.fromEntries(files.map(file => [file, 'changed'])))).to.equal(digestWith({}))
   })
 
   it('covers the hidden folder of the entry script, and the package that creates the cache', () => {
-    for (const [file, ...scripts] of [['shop/.output/server.js', 'shop/.output/server.js'], ['other/cache.js', 'shop', 'other/cache.js']]) {
+    const [hidden, creator] = ['shop/.output/server.js', 'other/cache.js']
+    for (const [file, ...scripts] of [[hidden, hidden], [creator, 'shop', creator]]) {
       expect(digestWith({ [file as string]: 'changed' }, ...scripts)).not.to.equal(digestWith({}, ...scripts))
     }
   })
 
   it('of a script outside any package covers that script alone', () => {
     const digestOf = (files: Files): unknown => digestOfCode(join(write(files), 'app.js'), undefined, top)
-    expect(digestOf({ 'app.js': '1', 'other.js': '' })).to.equal(digestOf({ 'app.js': '1' })).and.not.equal(digestOf({ 'app.js': '2' }))
+    expect(digestOf({ 'app.js': '1', 'other.js': '' }))
+      .to.equal(digestOf({ 'app.js': '1' })).and.not.equal(digestOf({ 'app.js': '2' }))
     expect(digestOfCode(undefined, '[eval]', top)).to.equal(undefined)
   })
 })

@@ -64,9 +64,10 @@ export class Makers<V> {
 
   /** Ends a get that has a maker with the outcome of its turn. */
   take (get: GetFlight, turn: Turn): void {
-    const { make, hold } = (get.offer as MakeOffer).candidate.maker
+    const { maker } = (get.offer as MakeOffer).candidate
     // the loader looks for a variant itself
-    const finding = (make ?? hold) && turn !== NO_TURN ? findVariant(this.group, get.key) : undefined
+    const looks = (maker.make !== undefined || maker.hold !== undefined) && turn !== NO_TURN
+    const finding = looks ? findVariant(this.group, get.key) : undefined
     if (finding === undefined) this.useTurn(get, turn)
     else {
       void finding.then(found => found === undefined ? this.useTurn(get, turn) : this.settleWith(found, get, turn))

@@ -46,7 +46,7 @@ function releasesOf (all: readonly MemberView[]): Array<{ release: string, membe
 }
 
 export const status = query(
-  { name: 'status', summary: "Shows a member's state, its memory, the counts of its groups, and each member's release." },
+  { name: 'status', summary: "Shows a member's state, memory and groups, and each member's release." },
   async client => ({ ...client.status, releases: releasesOf(await membersOf(client)) }),
   ({ cluster, members, connections, uptime, memory, groups, releases, ...member }) => [
     `member ${nameOf(member)} of cluster ${escaped(cluster)}, up for ${duration(uptime)}: ` +

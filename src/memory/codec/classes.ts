@@ -140,7 +140,8 @@ function isSameInstance (rebuilt: Instance, instance: Instance, isDeclared: bool
 export function rebuild (Class: ListedClass, state: readonly unknown[]): Instance {
   if (isModel(Class)) return hydrate(Class, state) as Instance
   const [json] = state
-  return (temporalNameOf(Class.prototype) === undefined ? Class.fromJSON?.(json) : Class.from?.(json)) ?? new Class(json)
+  const isPolyfill = temporalNameOf(Class.prototype) !== undefined
+  return (isPolyfill ? Class.from?.(json) : Class.fromJSON?.(json)) ?? new Class(json)
 }
 
 /**

@@ -5,8 +5,8 @@ import { inspect, isDeepStrictEqual, types } from 'node:util'
 import { temporalTypeOf } from './temporal.ts'
 
 export type BuiltInType =
-  'Object' | 'Array' | 'Map' | 'Set' | 'Date' | 'RegExp' | 'ArrayBuffer' | 'View' | 'Boxed' | 'URL' | 'URLSearchParams' |
-  'Error' | 'Temporal'
+  'Object' | 'Array' | 'Map' | 'Set' | 'Date' | 'RegExp' | 'ArrayBuffer' | 'View' | 'Boxed' | 'URL' |
+  'URLSearchParams' | 'Error' | 'Temporal'
 
 /** Marks a shared value whose Dates have become getters (see freeze.ts). Such a value is still data. */
 export const DATE_TIMES = Symbol.for('groupcache.times')

@@ -21,8 +21,8 @@ function sourceOf ({ constructor }: object): string {
 
 export function hasHiddenState (instance: object): boolean {
   const prototypes = prototypesOf(instance)
-  const isPrivate = (prototype: object): boolean =>
-    PRIVATE_STATE.test(sourceOf(prototype)) || (Object.hasOwn(prototype, 'constructor') && isNative(prototype.constructor))
+  const isPrivate = (prototype: object): boolean => PRIVATE_STATE.test(sourceOf(prototype)) ||
+    (Object.hasOwn(prototype, 'constructor') && isNative(prototype.constructor))
   if (prototypes.some(prototype => hasPrivateState.getOrInsertComputed(prototype, isPrivate))) return true
   // the getters and the iterator of an instance without properties have their data from elsewhere
   return Reflect.ownKeys(instance).length === 0 &&
@@ -38,5 +38,6 @@ export function gettersOf (instance: object): string[] {
 /** Whether `toJSON` names some of the private fields of its class, but not all. */
 export function isOmittingPrivateField (instance: { toJSON?: unknown }): boolean {
   const shown = new Set(String(instance.toJSON).match(PRIVATE_FIELD))
-  return shown.size > 0 && !shown.isSupersetOf(new Set(prototypesOf(instance).map(sourceOf).join().match(PRIVATE_FIELD)))
+  const all = new Set(prototypesOf(instance).map(sourceOf).join().match(PRIVATE_FIELD))
+  return shown.size > 0 && !shown.isSupersetOf(all)
 }

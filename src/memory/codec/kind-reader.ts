@@ -163,7 +163,7 @@ function setLength (array: unknown[], length: unknown): void {
 }
 
 function errorOf (name: string, message: string, stack: string): Error {
-  const Type = (globalThis as Record<string, unknown>)[ERROR_TYPES.find(type => type === name) ?? 'Error'] as typeof Error
+  const Type = globalThis[ERROR_TYPES.find(type => type === name) ?? 'Error']
   const error = Object.setPrototypeOf(new Error(message), Type.prototype) as Error
   if (error.name !== name) Object.defineProperty(error, 'name', { value: name, configurable: true, writable: true })
   error.stack = stack

@@ -188,7 +188,7 @@ export class KindWriter {
     const entries = this.entries(value, names)
     const isOdd = names.some(name => name === '__proto__' || !isPlainText(name))
     const plain: Record<string, unknown> = {}
-    for (let i = 0; i < entries.length && !isOdd; i += 2) plain[entries[i] as string] = entries[i + 1]
+    if (!isOdd) for (let i = 0; i < entries.length; i += 2) plain[entries[i] as string] = entries[i + 1]
     const written = isOdd ? [C1, 'object', ...entries] : plain
     return Object.getPrototypeOf(value) === null ? [C1, 'boxed', written, null] : written
   }

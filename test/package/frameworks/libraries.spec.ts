@@ -24,7 +24,10 @@ interface Mysql {
   }
 }
 
-type Postgres = (options: object) => { unsafe (sql: string, values: unknown[]): Promise<object[]>, end (): Promise<void> }
+type Postgres = (options: object) => {
+  unsafe (sql: string, values: unknown[]): Promise<object[]>
+  end (): Promise<void>
+}
 
 const ADA = { id: 1, name: 'Ada 🦉', born: new Date('1815-12-10T12:00Z'), photo: Buffer.from('PNG') }
 
@@ -40,7 +43,8 @@ async function cached<T> (load: () => T | Promise<T>, classes: TestClusterOption
 }
 
 describe('the cache', () => {
-  const { require } = usePackages('mysql@2', 'mysql2@3', 'postgres@3', '@hapi/boom@10', 'pino@10', '@prometheus-io/client@0')
+  const { require } =
+    usePackages('mysql@2', 'mysql2@3', 'postgres@3', '@hapi/boom@10', 'pino@10', '@prometheus-io/client@0')
   afterEach(stopClusters)
 
   it('keeps the rows of pg and postgres.js', async function () {
@@ -52,7 +56,8 @@ describe('the cache', () => {
       '{1,2}'::int[] list, '{"a": [1]}'::jsonb doc`
     try {
       const values = Object.values(ADA)
-      for (const query of [async () => (await pool.query<object>(sql, values)).rows, () => postgres.unsafe(sql, values)]) {
+      const withPg = async (): Promise<object[]> => (await pool.query<object>(sql, values)).rows
+      for (const query of [withPg, () => postgres.unsafe(sql, values)]) {
         expect(await cached(query)).to.deep.equal([{ ...ADA, list: [1, 2], doc: { a: [1] } }])
       }
     } finally {

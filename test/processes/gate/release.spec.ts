@@ -13,15 +13,17 @@ import { createHttpServer, type HttpServer } from '../../../src/integrations/htt
 import { addressOf, startNode, stopNodes } from '../../support/nodes.ts'
 import { ROOT } from '../../support/documents.ts'
 
-/** Prints what a function and a loader give, which both take it from a helper, and the status of the cluster. */
+/** Prints what a function and a loader give, which both take it from a helper, and the release. */
 const MAIN = `import { bootstrap, createGroupcache } from ${JSON.stringify(join(ROOT, 'dist/index.js'))}
 import { find } from './helper.js'
 const [cluster, store, url] = process.argv.slice(2)
-await using cache = await createGroupcache({ cluster, weight: 0, listen: [], discovery: [bootstrap([store])], log: false })
+const discovery = [bootstrap([store])]
+await using cache = await createGroupcache({ cluster, weight: 0, listen: [], discovery, log: false })
 const [user, users] = [cache.memoize('user', id => find(id)), cache.group('users', { load: find })]
 await cache.ready({ members: 2 })
 const { members } = await (await fetch(url + '/v1/members')).json()
-console.log(JSON.stringify([await user('7'), await users.get('7'), members.find(({ name }) => name === cache.name).release]))`
+const { release } = members.find(({ name }) => name === cache.name)
+console.log(JSON.stringify([await user('7'), await users.get('7'), release]))`
 
 describe('a process without a release', function () {
   this.timeout(120_000)

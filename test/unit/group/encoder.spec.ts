@@ -26,12 +26,8 @@ describe('what a codec encodes', () => {
       expect(isFresh(settings.codec, settings.codec.encode(new Uint8Array(10_000)))).to.equal(true)
     }
     const own = new Uint8Array(8)
-    expect(
-      new Encoder('g', { codec: builtIn('own', { encode: () => own, decode: () => '' }), classes, maxValueBytes: 8 }).encode(
-        'k',
-        ''
-      )
-    ).to.equal(own)
+    const codec = builtIn('own', { encode: () => own, decode: () => '' })
+    expect(new Encoder('g', { codec, classes, maxValueBytes: 8 }).encode('k', '')).to.equal(own)
   })
 
   it('is unaffected by later writes to the caller\'s buffer', () => {
