@@ -70,7 +70,7 @@ export class KindWriter {
       case 'string': return isPlainText(value) ? value : [C1, 'text', Buffer.from(value, 'utf16le')]
       case 'number': return Object.is(value, -0) ? MINUS_ZERO : value
       case 'function':
-      case 'symbol': throw this.refusal(`is a ${typeof value}: leave it out, or set \`codec: json()\``)
+      case 'symbol': throw this.refusal(`is a ${typeof value}: return plain data, or set \`codec: json()\``)
       case 'object': return value === null ? null : this.budget.reuse(value) ?? this.object(value)
       case 'bigint':
       case 'boolean':
