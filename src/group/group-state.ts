@@ -252,7 +252,7 @@ export class GroupState<V> {
     return this.settings.passOn ?? !this.ring.passesNothingOn
   }
 
-  /** Whether the results of the group's loader may lack a version, so that nothing tells them from values that were set. */
+  /** Whether the loader's results may lack a version, so that nothing tells them from values that were set. */
   get hasUnversionedResults (): boolean {
     return this.hasLoader ? this.versions.own === undefined : this.ring.versions.includes('')
   }

@@ -18,7 +18,12 @@ interface ListIndex {
   slotsOf (tag: string): number[]
 }
 
-interface SharedBundle { readonly bundle: Bundle, readonly id: number, readonly cost: number, readonly slots: Set<number> }
+interface SharedBundle {
+  readonly bundle: Bundle
+  readonly id: number
+  readonly cost: number
+  readonly slots: Set<number>
+}
 
 export class BundleIndex {
   /** The cost of all bundles. */

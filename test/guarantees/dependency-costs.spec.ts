@@ -16,7 +16,8 @@ describe('the dependencies of a result', () => {
     const menu = memoizeAll(cluster, async (size, at) =>
       (await Promise.all(ids(Number(size)).map(id => product[at](id)))).length)
     // the two menus overlap
-    const page = memoizeAll(cluster, (id, at) => Promise.all([product[at](`own ${id}`), menu[at]('400'), menu[at]('300')]))
+    const page = memoizeAll(cluster, (id, at) =>
+      Promise.all([product[at](`own ${id}`), menu[at]('400'), menu[at]('300')]))
     const rendersAfter = async (write: () => Promise<void>): Promise<number> => {
       const before = page.runs
       await write()
@@ -57,7 +58,8 @@ describe('the dependencies of a result', () => {
       let cents = 5
       const prices = await cluster.group<number>({ load: () => cents })
       const totals = await cluster.group<number>(at => ({ load: () => prices[at].get(cluster.key('a')) }))
-      const read = (): Promise<number[]> => Promise.all([totals.a.get(cluster.key('a')), totals.b.get(cluster.key('b'))])
+      const read = (): Promise<number[]> =>
+        Promise.all([totals.a.get(cluster.key('a')), totals.b.get(cluster.key('b'))])
       const loads = (): number => totals.a.stats().loads + totals.b.stats().loads
       await read()
       await sleep(500)

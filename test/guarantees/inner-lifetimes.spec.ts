@@ -35,7 +35,8 @@ describe('a result', () => {
     for (const way of ['get', 'has'] as const) {
       it(`expires with the value, at any depth, if it has asked with ${way}`, async () => {
         const sessions = await cluster.group<string>({ load: undefined })
-        const visitor = memoizeAll(cluster, async (token, at) => Boolean(await sessions[at][way](token)), { ttl: '10s' })
+        const visitor =
+          memoizeAll(cluster, async (token, at) => Boolean(await sessions[at][way](token)), { ttl: '10s' })
         const page = memoizeAll(cluster, (token, at) => visitor[at](token), { ttl: '10s' })
         await sessions.b.setMany(keys.map(key => [key, 'ada']), { ttl: '12s' })
         await Promise.all(keys.map(key => visitor.a(key)))
@@ -120,7 +121,10 @@ describe('a result', () => {
   }
 
   it('gets nothing from a group with passOn: false, also in a process that only names the group', async () => {
-    const flags = { a: cluster.member('a').group<number>('flags', { passOn: false }), b: cluster.member('b').group('flags') }
+    const flags = {
+      a: cluster.member('a').group<number>('flags', { passOn: false }),
+      b: cluster.member('b').group('flags')
+    }
     const page = memoizeAll(cluster, (_id, at) => flags[at].get('sale'))
     await flags.a.set('sale', 1, { ttl: '1s', tags: ['flags'] })
     await sleep(500)

@@ -18,9 +18,9 @@ export function warnOfCaughtError (group: string, source: string): void {
 
 /** @param source - the group of the value with the short ttl */
 export function warnOfShortenedTtl (group: string, source: string): void {
-  const message = `results of ${show(group)} are cached for a tenth of their ttl or less, because they are built from ` +
-    `values of ${show(source)} that end so soon. If they need not end with those, give ${show(source)} the option ` +
-    '`passOn: false`. Otherwise shorten the ttl'
+  const message = `results of ${show(group)} are cached for a tenth of their ttl or less, because they are built ` +
+    `from values of ${show(source)} that end so soon. If they need not end with those, give ${show(source)} the ` +
+    'option `passOn: false`. Otherwise shorten the ttl'
   warnOnce('GROUPCACHE_SHORTENED_TTL', message, group)
 }
 

@@ -39,7 +39,8 @@ describe('the log of removals for flights', () => {
       else if (flights.length > 0) {
         const since = flights.splice(Math.floor(random() * flights.length), 1)[0] as number
         const tags = [pick(names), keyDependency('rows', pick(names)), groupDependency(groupId('rows'))]
-        const found = spans.filter(span => span.until >= since && concerns(span.removal, { group: 'pages', key: '', tags }))
+        const value = { group: 'pages', key: '', tags }
+        const found = spans.filter(span => span.until >= since && concerns(span.removal, value))
         const effect = found.every(span => isExpiry(span.removal)) ? 'stale' : 'removed'
         const from = Math.max(since, Math.min(...found.map(span => span.from)))
         expect(log.judge('pages', tags, since)).to.deep.equal(found.length === 0 ? undefined : { effect, from })
