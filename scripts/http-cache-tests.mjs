@@ -18,7 +18,7 @@ const COMMIT = 'b55b8bda3dbb8c927c04e85bd8d496a8caa3e4ba'
 /** Below node_modules, so that the suite finds undici, and the linter does not find the suite. */
 const SUITE = new URL(`../node_modules/.cache/http-cache-tests/${COMMIT}/`, import.meta.url)
 const CLI = fileURLToPath(new URL('../dist/cli/main.js', import.meta.url))
-/** The tests that docs/http-server.md names as exceptions. Any other result fails the run. */
+/** The tests that docs/internals/proxy.md names as exceptions. Any other result fails the run. */
 const KNOWN_FAILURES = [
   'stale-close-must-revalidate', 'stale-close-proxy-revalidate', 'stale-close-no-cache', 'stale-close-s-maxage=2',
   'conditional-lm-fresh-no-lm', 'partial-store-partial-complete', 'partial-store-partial-reuse-partial',
