@@ -6,11 +6,11 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { UnknownArgumentsError, show } from '../base/errors.ts'
 import { guardScopes } from '../base/scope.ts'
 import { unscopedKey } from '../base/scoped-keys.ts'
-import { tagsOption } from '../base/validation.ts'
-import { copyData } from '../memory/codec/index.ts'
 import { givenTtl } from '../base/validation.ts'
+import { copyData } from '../memory/codec/index.ts'
 import { DOUBTS } from './memoize-doubts.ts'
 import { decodeArguments } from './memoize-key.ts'
+import { tagsWithoutResult } from './memoize-known-tags.ts'
 import type { LoadContext } from '../base/types/group.ts'
 import type { MemoizeOptions, MemoizeScope } from '../base/types/memoize.ts'
 import type { MemoizedFunction } from '../group/settings.ts'
@@ -43,7 +43,7 @@ export function runnerOf<V> (definition: Definition<V>, onUncached: (doubt: Doub
       value = await fn.apply(self, given)
     } catch (err) {
       // a write with one of these ends the back-off
-      setTags(tagsWithoutResult(args))
+      setTags(knownTags(args))
       throw err
     }
     const tagsOfCall = typeof tags === 'function' ? tags(value, ...args) : tags
@@ -62,15 +62,9 @@ export function runnerOf<V> (definition: Definition<V>, onUncached: (doubt: Doub
     return value
   }
 
-  /** Many `tags` functions use the arguments. An empty array stands in for a row, and for a list of rows. */
-  function tagsWithoutResult (args: unknown[] | undefined): readonly string[] {
+  function knownTags (args: unknown[] | undefined): readonly string[] {
     if (typeof tags !== 'function') return tags
-    try {
-      return args === undefined ? [] : tagsOption('tags', tags([] as V, ...args))
-    } catch {
-      // the tags need the result
-      return []
-    }
+    return args === undefined ? [] : tagsWithoutResult((result: V) => tags(result, ...args))
   }
 
   return {
@@ -93,6 +87,6 @@ export function runnerOf<V> (definition: Definition<V>, onUncached: (doubt: Doub
       context.setTtl(0)
       return value
     },
-    knownTags: key => tagsWithoutResult(keys === 'arguments' ? decodeArguments(unscopedKey(key)) : undefined)
+    knownTags: key => knownTags(keys === 'arguments' ? decodeArguments(unscopedKey(key)) : undefined)
   }
 }

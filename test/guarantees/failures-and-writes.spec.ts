@@ -2,8 +2,10 @@
 
 import { expect } from 'chai'
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { rejection } from '../support/thrown.ts'
 import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
 import { sleep } from '../support/virtual-time.ts'
+import { warningsOf } from '../support/warnings.ts'
 import type { StandaloneGroupcache } from '../../src/index.ts'
 
 interface Order { customer: string }
@@ -15,6 +17,14 @@ const tags = (order: Order, id: string): string[] => [`order:${id}`, `customer:$
 const WAYS: Record<string, Way> = {
   'fixed tags': (cache, find) => cache.memoize('order', find, { tags: ['order:7'] }),
   'tags of the arguments': (cache, find) => cache.memoize('order', (_id: string) => find(), { tags }).bind(null, '7'),
+  'tags of the arguments, beside those of deep parts of the result' (cache, find) {
+    interface Deep { id: string, buyer: { email: string }, lines: string[] }
+    const order = cache.memoize('order', (id: string): Deep => ({ id, buyer: { email: find().customer }, lines: [] }), {
+      tags: ({ id: own, buyer, lines }, id) =>
+        lines.map(line => `line:${line}`).concat(own, `buyer:${buyer.email.toLowerCase()}`, `order:${id}`)
+    })
+    return () => order('7')
+  },
   'a key of its own' (cache, find) {
     return cache.memoize('order', (_id: string) => find(), { tags, key: id => `#${id}` }).bind(null, '7')
   },
@@ -60,6 +70,23 @@ describe('a key that keeps failing', () => {
       expect(await isFound(() => writer.removeByTag('order:7'))).to.equal(true)
     })
   }
+
+  it('fails with its own error and no warning, whatever its tags do with the result', async () => {
+    interface Category { id: string, parent?: Category }
+    function tagsOfChain (category?: Category): string[] {
+      const chain = []
+      for (let at = category; at !== undefined; at = at.parent) chain.push(`category:${at.id}`)
+      return chain
+    }
+    const cache = (await sharedCluster('a', 'b')).member('a')
+    const error = new Error('no result')
+    expect(await warningsOf('GROUPCACHE_SUSPICIOUS_TAG', async () => {
+      for (const tags of [tagsOfChain, ({ id }: Category) => [`category:${id}`]]) {
+        const find = cache.memoize(`category ${tags.name}`, (): Category => { throw error }, { tags })
+        expect(await rejection(find())).to.equal(error)
+      }
+    })).to.eql([])
+  })
 
   it('is tried at once after a removal of the call in another spelling or scope', async () => {
     const { isFound } = await failOften((cache, find) => {

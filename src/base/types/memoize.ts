@@ -105,7 +105,7 @@ export interface MemoizeOptions<Args extends unknown[], V>
   scope?: MemoizeScope | false | undefined
   /**
    * Tags for `removeByTag`: the same for all results, or computed from each result and its arguments. After a failure
-   * the function gets an empty array as the result, so that a write with a tag of the arguments ends the back-off.
+   * the function gets a stand-in for the result, so that a write with a tag of the arguments ends the back-off.
    *
    * @default only the tags that it inherits; see {@link GroupOptions.inheritTags}
    * @example
