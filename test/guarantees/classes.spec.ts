@@ -137,6 +137,21 @@ describe('the option classes', () => {
         format (): string { return this.#unit }
         toJSON (): number { return this.#cents }
       })(5, 'EUR'),
+      new (class Session {
+        id: string
+        #role: string
+        constructor (id: string, role = 'admin') { this.id = id; this.#role = role }
+        mayDelete (): boolean { return this.#role === 'admin' }
+        toJSON (): string { return this.id }
+      })('s1', 'guest'),
+      new (class Account {
+        #id: string
+        #isLocked: boolean
+        constructor (id: string, isLocked = false) { this.#id = id; this.#isLocked = isLocked }
+        get id (): string { return this.#id }
+        mayLogIn (): boolean { return !this.#isLocked }
+        toJSON (): string { return this.id }
+      })('a1', true),
       new Token('t'),
       new Intl.NumberFormat('de'),
       await crypto.subtle.generateKey({ name: 'HMAC', hash: 'SHA-256' }, true, ['sign'])
@@ -148,6 +163,20 @@ describe('the option classes', () => {
         for (let i = 0; i < 2; i++) expect(await a.get(cluster.key('a'))).to.equal(instance)
       })
     }
+  })
+
+  it('restores private fields that toJSON reads through other members', async () => {
+    class Amount {
+      #cents: string | undefined
+      #unit: string | undefined
+      constructor (text: string) { [this.#cents, this.#unit] = text.split(' ') }
+      get unit (): string | undefined { return this.#unit }
+      format (): string { return `${this.#cents} ${this.unit}` }
+      toJSON (): string { return this.format() }
+    }
+    const { a, b } = await (await sharedCluster('a', 'b')).group<Amount>({ classes: [Amount] })
+    await a.set('price', new Amount('5 EUR'))
+    expect((await b.get('price'))?.format()).to.equal('5 EUR')
   })
 
   it('restores what a string leaves out, and a subclass of Error', async () => {

@@ -5,7 +5,10 @@ import { isNative, typeOfPrototype } from './data.ts'
 
 /** A private field or a WeakMap, as it was written or as TypeScript, Babel, SWC and esbuild compile it. */
 const PRIVATE_STATE = /\b[a-z_]\w*\.#|(?:[pP]rivate\w*Get|_private_field_get)\(this|\.(?:get|has)\(this\)/
-const PRIVATE_FIELD = /(?<=this\.#)[\w$]+(?![\w$(])/g
+/** Captures the name of a private field: as it is written, as compilers rewrite it, or as the name of a WeakMap. */
+export const PRIVATE_ACCESS = /this\.#([\w$]+)(?![\w$(])|private\w*\(this, *([\w$]+)[^()]*\)|([\w$]+)\.get\(this\)/gi
+/** Captures the name of a public member. */
+const MEMBER_ACCESS = /this\.([\w$]+)/g
 
 const hasPrivateState = new WeakMap<object, boolean>()
 
@@ -35,9 +38,26 @@ export function gettersOf (instance: object): string[] {
     .flatMap(([name, property]) => 'value' in property ? [] : name))
 }
 
-/** Whether `toJSON` names some of the private fields of its class, but not all. */
-export function isOmittingPrivateField (instance: { toJSON?: unknown }): boolean {
-  const shown = new Set(String(instance.toJSON).match(PRIVATE_FIELD))
-  const all = new Set(prototypesOf(instance).map(sourceOf).join().match(PRIVATE_FIELD))
-  return shown.size > 0 && !shown.isSupersetOf(all)
+/** The different names that the groups of a pattern capture in a source text. */
+export function namesIn (source: string, pattern: RegExp): Set<string> {
+  return new Set(Array.from(source.matchAll(pattern), ([, ...names]) => names.join('')))
+}
+
+/** Whether the class has a private field that `toJSON` does not read, itself or through other members. */
+export function isOmittingPrivateField (instance: object): boolean {
+  const prototypes = prototypesOf(instance)
+  const fields = namesIn(prototypes.map(sourceOf).join(), PRIVATE_ACCESS)
+  // the only data of an instance is what its JSON shows
+  if (fields.size === 1 && Reflect.ownKeys(instance).length === 0) return false
+  const members = new Set(['toJSON'])
+  let source = ''
+  for (const name of members) {
+    const property = [instance, ...prototypes].map(at => Object.getOwnPropertyDescriptor(at, name)).find(Boolean)
+    const { get, value = get } = (property ?? {}) as { get?: unknown, value?: unknown }
+    // the text of the constructor is that of the whole class
+    if (typeof value !== 'function' || name === 'constructor') continue
+    source += String(value)
+    for (const member of namesIn(String(value), MEMBER_ACCESS)) members.add(member)
+  }
+  return !fields.isSubsetOf(namesIn(source, PRIVATE_ACCESS))
 }

@@ -16,6 +16,8 @@ export { copyData } from './copy-data.ts'
 /** @internal */
 export { DATE_TIMES, builtInTypeOf, declaredTypeOf, isBuiltInData, isRawJson } from './data.ts'
 /** @internal */
+export { PRIVATE_ACCESS, namesIn } from './hidden-state.ts'
+/** @internal */
 export {
   familyOf, formatOfGroup, formatOfValue, hasMark, isOfDefaultCodec, unsharedBytes, whyUnshared, wrapKeepingMarks
 } from './marks.ts'
