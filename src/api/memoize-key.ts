@@ -14,7 +14,7 @@ import { shortenedCall, sortedSpelling } from '../base/key-spellings.ts'
 import { digestOf, shortened } from '../base/long-keys.ts'
 import { unscopedKey } from '../base/scoped-keys.ts'
 import { isSignal } from '../base/validation.ts'
-import { declaredTypeOf } from '../memory/codec/index.ts'
+import { builtInTypeOf, declaredTypeOf } from '../memory/codec/index.ts'
 import { warnOnce } from '../util/warnings.ts'
 import { classesOf, dataOf, kindOf, usesJson, type WithToJSON } from './memoize-arguments.ts'
 import { omittedBy } from './memoize-json.ts'
@@ -114,8 +114,9 @@ export class KeyEncoder {
     this.#listed?.add(value)
     const kind = kindOf(value)
     if (kind === 'instance') return this.#instance(value, depth)
-    if (kind === 'Date') return `Date(${(value as Date).toJSON() ?? 'invalid'})`
-    return this.#container(value, kind, depth)
+    if (kind !== 'Date') return this.#container(value, kind, depth)
+    if (builtInTypeOf(value) === undefined) this.ambiguousClass ??= 'Date'
+    return `Date(${(value as Date).toJSON() ?? 'invalid'})`
   }
 
   #instance (value: object, depth: number): string {
@@ -124,8 +125,8 @@ export class KeyEncoder {
     const isJson = usesJson(value)
     const data = isJson ? value.toJSON() : dataOf(value)
     if (data === undefined) throw new Unidentifiable(`an instance of ${name} whose data is not all public`)
-    // each realm has its own built-in classes
-    const identity = declaredTypeOf(value) ?? Class
+    // each realm has its own built-in classes. The clones of Decimal share a prototype, but not their precision
+    const identity = declaredTypeOf(value) ?? (Object.hasOwn(value, 'constructor') ? value.constructor : Class)
     if (this.#classes.getOrInsert(name, identity) !== identity) this.ambiguousClass = name
     const text = data === value ? this.#container(value, 'object', depth) : this.#encode(data, depth + 1)
     const omitted = isJson ? this.#omitted(name, value, data, depth) : undefined
@@ -162,6 +163,8 @@ export class KeyEncoder {
     const entries = symbols
       .filter(symbol => Object.prototype.propertyIsEnumerable.call(value, symbol))
       .map(symbol => [nameOf(symbol), Reflect.get(value, symbol) as unknown])
+    // the hidden symbols of a frozen result count as built-in data
+    if (entries.length < symbols.length && builtInTypeOf(value) === undefined) this.ambiguousClass ??= 'Object'
     return entries.length === 0 ? text : `<@>[${text},${this.#encode(Object.fromEntries(entries), depth + 1)}]`
   }
 

@@ -45,7 +45,8 @@ function isObject (value: unknown): boolean {
 
 /** Whether an object consists of its fields. A frozen one, such as the constant of an enum, keeps its identity. */
 function isCopiable (object: object): boolean {
-  if (kindOf(object) !== 'instance') return true
+  const kind = kindOf(object)
+  if (kind !== 'instance') return kind !== 'Date'
   return !isProxy(object) && !Object.isFrozen(object) && dataOf(object) === object &&
     !Object.values(object).some(field => typeof field === 'function')
 }

@@ -142,6 +142,21 @@ describe('the key of a memoized call', () => {
     })
   })
 
+  it('is not used for a clone of Decimal, a hidden symbol, or a Date with a hidden property', async () => {
+    const TENANT = Symbol('tenant')
+    const cache = (await sharedCluster('a', 'b')).member('a')
+    const third = cache.memoize('third', (amount: Decimal) => amount.div(3).toString())
+    const read = cache.memoize('read', (object: object, name: string) => Reflect.get(object, name || TENANT) as unknown)
+    await warningsOf('GROUPCACHE_AMBIGUOUS_ARGUMENT', async () => {
+      expect(await third(new (Decimal.clone({ precision: 2 }))(1))).to.equal('0.33')
+      expect(await third(new (Decimal.clone({ precision: 3 }))(1))).to.equal('0.333')
+      for (const value of ['north', 'south']) {
+        expect(await read(Object.defineProperty({}, TENANT, { value }), '')).to.equal(value)
+        expect(await read(Object.defineProperty(new Date(0), 'tenant', { value }), 'tenant')).to.equal(value)
+      }
+    })
+  })
+
   it('identifies an instance without properties by its getters', async () => {
     let limit = 20
     class Dto { get limit (): number { return limit } }

@@ -110,6 +110,7 @@ describe('a result that is not data', () => {
           part => Object.assign(new Set(), { part }),
           part => new SuppressedError(part, 1),
           part => Object.defineProperty({}, 'part', { value: part }),
+          part => Object.defineProperty(new Date(0), 'part', { value: part }),
           part => ({ get part () { return part } }),
           part => ({ part, toJSON: () => 1 })
         ), tie('value')).map(([wrap, part]) => wrap(part))

@@ -52,7 +52,7 @@ const plainNames = new Array<string>(32).fill('')
 
 function isPlainObject (value: object, budget: SizeBudget, ancestors: object[]): boolean {
   const prototype: unknown = Object.getPrototypeOf(value)
-  if (prototype === Date.prototype) return Object.keys(value).length === 0
+  if (prototype === Date.prototype) return Reflect.ownKeys(value).length === 0
   if (budget.reuse(value) !== undefined) return true
   if (ancestors.length > MAX_DEPTH || ancestors.includes(value) || types.isProxy(value)) return false
   const before = budget.bytes
