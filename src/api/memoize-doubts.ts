@@ -23,6 +23,11 @@ export const DOUBTS = {
     advice: 'because `getStore` of its scope returns another value inside `run`. Let `run` restore the value, and ' +
       `return the result of the work, as in ${SCOPE_LINE}`
   },
+  scopeChange: {
+    reason: 'scope',
+    advice: 'when its caller changes the value of the scope before the function has ended. Enter a new async context ' +
+      'for each value'
+  },
   key: {
     reason: 'key',
     advice: 'when its `key` differs where the function would run. If `key` reads the async context, set `scope`, or ' +

@@ -3,12 +3,13 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { show } from '../base/errors.ts'
-import { guardScopes } from '../base/scope.ts'
+import { guardScopes, storeOf } from '../base/scope.ts'
 import { outsideButTraced, resultOutside } from '../util/outside.ts'
 import { DOUBTS } from './memoize-doubts.ts'
 import { CallSignals } from './memoize-signals.ts'
 import { ArgumentSnapshot } from './memoize-snapshot.ts'
 import type { LoadContext } from '../base/types/group.ts'
+import type { MemoizeScope } from '../base/types/memoize.ts'
 import type { GroupState } from '../group/group-state.ts'
 import type { MemoizedFunction } from '../group/settings.ts'
 import type { Maker } from '../group/turns/offer.ts'
@@ -135,6 +136,21 @@ export class CallMakers<V> {
     )
   }
 
+  /** The caller may change its own store before or during the run, as a job does that loops over the tenants. */
+  async #runInCallersScope (
+    { scopeValue }: MemoizedCall, scope: MemoizeScope, run: () => Promise<V>, unshare: () => void
+  ): Promise<V> {
+    const atStart = storeOf(scope)
+    try {
+      return await run()
+    } finally {
+      if (!Object.is(atStart, scopeValue) || !Object.is(storeOf(scope), scopeValue)) {
+        this.#parts.group.uncached.countCall(DOUBTS.scopeChange)
+        unshare()
+      }
+    }
+  }
+
   #makerOf (call: MemoizedCall, snapshot: ArgumentSnapshot): Maker<V> {
     const { name, keys, errors, context: declared, scope, scopeToEnter } = this.definition
     const signals = new CallSignals(snapshot)
@@ -155,7 +171,8 @@ export class CallMakers<V> {
         }
         return runHere(args, context, unshare)
       }
-      return this.#enterScope(call, keepsContext && scopeToEnter === undefined ? run : guardScopes(run, scope))
+      if (!keepsContext || scopeToEnter !== undefined) return this.#enterScope(call, guardScopes(run, scope))
+      return scope === undefined ? run() : this.#runInCallersScope(call, scope, run, unshare)
     }
     const through = keepsContext ? 'the async context' : this.#requestIn(call, snapshot, signals)
     return {

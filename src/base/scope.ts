@@ -62,7 +62,8 @@ export function readScope (scope: MemoizeScope, name: string): unknown {
   )
 }
 
-function storeOf (scope: MemoizeScope): unknown {
+/** The value of a scope, without the guard. */
+export function storeOf (scope: MemoizeScope): unknown {
   try {
     return scope.getStore()
   } catch {

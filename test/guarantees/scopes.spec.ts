@@ -150,6 +150,21 @@ describe('a scope', () => {
     })
   }
 
+  for (const delay of [0, 5]) {
+    it(`stores no result of context: 'caller' if the caller changes its value ${delay} ms after the call`, async () => {
+      const rows = (await startScoped()).memoize('rows', () => sleep(10).then(tenantOfRows), { context: 'caller' })
+      await rows()
+      const job: Request = { tenant: 'acme' }
+      await warningsOf('GROUPCACHE_UNKNOWN_CONTEXT', async () => {
+        const running = request.run(job, rows)
+        if (delay > 0) await sleep(delay)
+        job.tenant = 'bolt'
+        await running
+      })
+      expect([await as('acme', rows), rows.group.stats().uncached.scope]).to.deep.equal(['acme', 1])
+    })
+  }
+
   it('must have both methods', async () => {
     const cluster = await sharedCluster('a', 'b')
     for (const wrong of [true, null, () => 'acme', { getStore: () => 'acme' }]) {
