@@ -42,7 +42,7 @@ export const DOUBTS = {
 } as const satisfies Record<string, Doubt>
 
 export function doubtOfArgument (className: string): Doubt {
-  const advice = `for an instance of ${className} that its key does not identify: it has hidden data, or its class is ` +
-    'the second of that name. Pass an id or plain data, or set the option `key`'
+  const advice = `for an instance of ${className} that its key does not identify: it has hidden data, or its class ` +
+    'is the second of that name. Pass an id or plain data, or set the option `key`'
   return { reason: 'argument', advice }
 }
