@@ -169,6 +169,8 @@ export class FlightLog {
   readonly readers = new Set<{ positions (): Iterable<number> }>()
   readonly #logs: Record<Effect, EffectLog> = { removed: new EffectLog(), stale: new EffectLog() }
   readonly #bars = new Set<LoggedSpan>()
+  /** Removals that are certain to have a raised bar. */
+  readonly #barred = new Set<Removal>()
   #position = 0
   /** The last position at which a removal was applied, or a bar lifted. */
   #changedAt = -1
@@ -185,6 +187,8 @@ export class FlightLog {
   /** Logs a removal that is applied now. */
   add (removal: Removal): void {
     const position = this.#changedAt = this.#position
+    // a removal is usually applied under its own bar, which says all there is to log
+    if (this.#barred.has(removal)) return
     this.#push({ removal, from: position, until: position, isIndexed: false })
   }
 
@@ -192,6 +196,7 @@ export class FlightLog {
   raise (removal: Removal): () => void {
     const bar = { removal, from: this.#position, until: Infinity, isIndexed: false }
     this.#bars.add(bar)
+    this.#barred.add(removal)
     this.#push(bar)
     return () => { this.#lift(bar) }
   }
@@ -218,6 +223,7 @@ export class FlightLog {
 
   #lift (bar: LoggedSpan): void {
     if (!this.#bars.delete(bar)) return
+    this.#barred.delete(bar.removal)
     bar.until = this.#changedAt = this.#position
     if (bar.isIndexed) this.#push(bar)
   }
