@@ -400,12 +400,13 @@ export class GroupMemory<V> {
   }
 
   /**
-   * Lets a fresh owned value end in `ttl` milliseconds.
+   * Lets a fresh owned value end in `ttl` milliseconds. The read fence does not apply, because nothing is served, and
+   * a catch-up removes the value whatever its lifetime is.
    * @returns false if there is none, or that would shorten its lifetime, which its copies might then outlast
    */
   extend (key: string, ttl: number, now: number, role: 'owned' | 'replica' = 'owned'): boolean {
-    const slot = this.find(key, now, role)
-    if (slot === NONE) return false
+    const slot = this.slotOf(key, role === 'replica')
+    if (slot === NONE || !this.isWanted(slot, now, role)) return false
     ttl = this.ttlOf(ttl, 0)
     const earlierBy = (this.table.freshUntil[slot] as number) - (now + ttl)
     if (earlierBy > Math.min(SAME_LIFETIME.ms, SAME_LIFETIME.share * ttl)) return false

@@ -97,18 +97,23 @@ describe('beside a blocked member', () => {
       await expectValues(world, a)
     })
 
-    scripted(`a touch with two copies resolves at once, and lasts if it ${end}`, WITH_REPLICAS, async world => {
-      const [a, blocked] = await world.cluster(3)
-      await Promise.all(world.keys.map(key => a.group.set(key, world.database.read(key), { ttl: 30_000 })))
-      const wake = blocked.block()
-      await expectPrompt(world, async () => {
-        expect(await Promise.all(world.keys.map(key => a.group.touch(key)))).to.not.include(false)
+    // after a long block, the read fence is closed while the letters are applied
+    for (const delay of [0, 4_000]) {
+      const title = `a touch with two copies resolves at once, and lasts if it ${end} ${delay} ms later`
+      scripted(title, WITH_REPLICAS, async world => {
+        const [a, blocked] = await world.cluster(3)
+        await Promise.all(world.keys.map(key => a.group.set(key, world.database.read(key), { ttl: 30_000 })))
+        const wake = blocked.block()
+        await expectPrompt(world, async () => {
+          expect(await Promise.all(world.keys.map(key => a.group.touch(key)))).to.not.include(false)
+        })
+        await world.wait(delay)
+        if (end === 'wakes') wake()
+        else blocked.crash()
+        await world.wait(40_000)
+        await expectValues(world, a)
       })
-      if (end === 'wakes') wake()
-      else blocked.crash()
-      await world.wait(40_000)
-      await expectValues(world, a)
-    })
+    }
   }
 
   scripted('a touch does not change the lifetime of a later set', WITH_REPLICAS, async world => {

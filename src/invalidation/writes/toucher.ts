@@ -119,7 +119,7 @@ export class Toucher {
 
   /**
    * Applies a touch from the mailbox, which has extended the replica already. The same touch is on the stream too, and
-   * must not change the lifetime of a later value.
+   * must not change the lifetime of a later value. After a long block, the read fence is still closed.
    *
    * @param age - milliseconds since the touch has arrived
    */
@@ -152,7 +152,8 @@ export class Toucher {
     }
     const takingOver = group.transfer.beforeSetOf(key)
     if (takingOver !== undefined) return takingOver.then(() => this.serve(from, touch))
-    const outcome = group.extend(key, touch.ttl)
+    // the answer says whether the value is present, so it is a read
+    const outcome = fence.mayServe(clock.now()) ? group.extend(key, touch.ttl) : undefined
     if (outcome === undefined) {
       const lastWrite = removalLog.lastOf(touch.group, key)
       const found = await group.takeOver(key)
