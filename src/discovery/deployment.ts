@@ -94,10 +94,14 @@ export class Deployments {
     return this.own.stage === 'production' || isSet(this.own)
   }
 
-  /** Call this if no production member on this machine has answered in time. */
+  /**
+   * Call this if no production member on this machine has answered in time. The order of the answers must not matter:
+   * processes without NODE_ENV that start together have dialled each other, and would connect two environments.
+   */
   decide (): void {
     if (!this.isUndecided) return
-    const model = this.#heard.values().find(each => each.isLocal && isSet(each))
+    const [model] = [...this.#heard.values()].filter(each => each.isLocal && isSet(each))
+      .sort((a, b) => String(a.environment) < String(b.environment) ? -1 : 1)
     if (model !== undefined && this.own.environment === '') this.#adopt(model)
     else this.own = { ...this.own, stage: 'other' }
   }
@@ -108,8 +112,10 @@ export class Deployments {
    */
   hear (peer: Announcer, isMember: IsMember): boolean | undefined {
     const other = { ...peer, ...deploymentIn(peer.attributes) }
+    // a process that had no environment was dialled, and may not be a member yet
+    const wasDialled = this.#heard.get(peer.id.toString())?.environment === ''
     putLast(this.#heard, peer.id.toString(), other, MAX_MEMBERS)
-    if (peer.isLocal && this.#mayAdopt) this.#considerModel(other, isMember)
+    if (peer.isLocal && this.#mayAdopt) this.#considerModel(other, isMember, wasDialled)
     const { own } = this
     let difference = this.#differenceOf(own, other, peer.isLocal)
     if (peer.isLocal && own.environment === '' && isSet(other)) {
@@ -148,13 +154,14 @@ export class Deployments {
    * Takes over the environment of a process on this machine, which may have started later, as a server after its
    * worker. That happens once, because this process would carry the values of one environment into the next.
    */
-  #considerModel (other: Announcer & Deployment, isMember: IsMember): void {
+  #considerModel (other: Announcer & Deployment, isMember: IsMember, wasDialled: boolean): void {
     const { own } = this
     if (isSet(own)) return
     if (own.environment === '' && isSet(other)) {
       const isBound = this.#heard.values().some(each => areApart(each, other) && isMember(each.id))
       // production is preferred, so another environment has to wait for decide()
-      if (!isBound && (!this.isUndecided || other.stage === 'production' || isMember(other.id))) this.#adopt(other)
+      const isDue = !this.isUndecided || other.stage === 'production' || wasDialled || isMember(other.id)
+      if (isDue && !isBound) this.#adopt(other)
     } else if (own.kind !== undefined && own.kind === other.kind && other.stage !== 'undecided') {
       if (other.stage !== own.stage && (other.stage === 'production' || this.isUndecided)) this.#adopt(other)
     }

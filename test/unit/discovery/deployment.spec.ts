@@ -101,6 +101,25 @@ describe('multicast discovery', () => {
     expect(warnings.join()).to.include('has taken production from several on its machine')
   })
 
+  it('lets two processes without NODE_ENV choose alike, in whatever order they have heard the others', () => {
+    const [jobs, servers] = [[started({}), started({})], [decided(STAGING), decided(DEVELOPMENT)]]
+    for (const job of jobs) {
+      for (const server of servers.reverse()) dials(job, server, true)
+      job.decide()
+    }
+    expect(jobs.map(job => job.own.environment)).to.deep.equal(['development', 'development'])
+  })
+
+  it('lets a process without NODE_ENV follow the choice of one that it is still dialling', () => {
+    const [first, second] = [started({}), started({})]
+    expect(dials(second, first, true)).to.equal(true)
+    dials(first, decided(STAGING), true)
+    first.decide()
+    for (const other of [decided(DEVELOPMENT), first]) dials(second, other, true)
+    second.decide()
+    expect(second.own.environment).to.equal('staging')
+  })
+
   it('never connects two environments of one machine, in any order of starts, answers and timeouts', async () => {
     const init = fc.constantFrom<Init>(PRODUCTION, STAGING, DEVELOPMENT, {}, { isStore: true })
     // a process announces itself to all that have started, perhaps after its wait for answers has ended
