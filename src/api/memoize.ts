@@ -97,7 +97,8 @@ export function memoize<V> (
       if (doubt !== undefined || group.isInWrite) {
         return callUnusually({ key, unscopedKey, scopeValue, self, args }, doubt, signal)
       }
-      return GroupHandle.getOrMake(group, key, signal, () => makers.shared({ key, unscopedKey, scopeValue, self, args }))
+      return GroupHandle.getOrMake(group, key, signal, () =>
+        makers.shared({ key, unscopedKey, scopeValue, self, args }))
     } catch (err) {
       // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- as an async function does
       return Promise.reject(err)

@@ -111,7 +111,8 @@ export function nodeMetrics (
     return group
   }
   const byGroup = (field: string): MetricValues =>
-    Object.fromEntries(figures.groups().map(group => [group.name, group[field as Exclude<keyof GroupNumbers, 'uncachedCalls'>]]))
+    Object.fromEntries(figures.groups().map(group =>
+      [group.name, group[field as Exclude<keyof GroupNumbers, 'uncachedCalls'>]]))
 
   /** By group, its figures when the metrics were last read. Empty once it is closed: a new one may take its name. */
   const lastRead = new Map<string, MetricValues>()

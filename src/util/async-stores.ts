@@ -61,7 +61,7 @@ export function traceContexts (): TraceContexts | undefined {
 const defaults = new WeakMap<AsyncLocalStorage<unknown>, unknown>()
 
 function readDefault (storage: AsyncLocalStorage<unknown>): unknown {
-  return nowhere.runInAsyncScope(() => AsyncLocalStorage.prototype.getStore.call(storage))
+  return nowhere.runInAsyncScope((): unknown => AsyncLocalStorage.prototype.getStore.call(storage))
 }
 
 /** Whether the current call may see something of the application that it would not see outside any context. */

@@ -123,7 +123,7 @@ describe('in a cluster with a member of the last release,', function () {
     }
   })
 
-  it('a removal by that member reaches a result from before it joined, whatever the order of its properties', async () => {
+  it('a removal by that member reaches a result from before it joined, in any order of properties', async () => {
     const cluster = randomUUID()
     const node = await startNode({ release: false, cluster, name: 'new' })
     let runs = 0

@@ -71,7 +71,8 @@ describe('the async context of a memoized function', () => {
       const store = await memoizeWithoutOptions('store', () => [storage.getStore()])
       const lookalikes = [
         { scope: {}, isolationScope: {} }, { _transaction: {} }, { test: {} }, { noop: true }, { 0: {} },
-        { getValue () {}, setValue () {}, deleteValue () {} }, new Proxy({}, { get: () => expect.fail('no such field') })
+        { getValue () {}, setValue () {}, deleteValue () {} },
+        new Proxy({}, { get: () => expect.fail('no such field') })
       ]
       for (const each of lookalikes) expect((await storage.run(each, store)).includes(each)).to.equal(true)
     })

@@ -14,10 +14,13 @@ class Cursor {
 }
 
 interface Kind<T> { make (): T, set (value: T, page: number): unknown, pageOf (value: T): number }
-const kind = <T>(make: () => T, set: Kind<T>['set'], pageOf: Kind<T>['pageOf']): Kind<unknown> => ({ make, set, pageOf })
+const kind = <T>(make: () => T, set: Kind<T>['set'], pageOf: Kind<T>['pageOf']): Kind<unknown> =>
+  ({ make, set, pageOf })
 
 const KINDS = {
-  URL: kind(() => new URL('https://shop.invalid'), (url, page) => { url.search = `${page}` }, url => +url.search.slice(1)),
+  URL: kind(
+    () => new URL('https://shop.invalid'), (url, page) => { url.search = `${page}` }, url => +url.search.slice(1)
+  ),
   Map: kind(() => new Map<0, number>(), (map, page) => map.set(0, page), map => map.get(0) ?? 0),
   Buffer: kind(() => Buffer.alloc(1), (bytes, page) => bytes.fill(page), bytes => bytes.readUint8()),
   instance: kind(() => new Filter(), (filter, page) => { filter.page = page }, filter => filter.page),

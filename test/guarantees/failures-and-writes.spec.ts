@@ -50,15 +50,16 @@ describe('a key that keeps failing', () => {
   useVirtualTime()
 
   async function failOften (way: Way): Promise<{ isFound: (write: () => Promise<unknown>) => Promise<boolean> }> {
-    let order: Order | undefined
+    const orders: Order[] = []
     const read = way((await sharedCluster('a', 'b')).member('a'), () => {
+      const [order] = orders
       if (order === undefined) throw new Error('no result')
       return order
     })
     const isRead = (): Promise<boolean> => read().then(() => true, () => false)
     await sleep(500)
     for (let i = 0; i < 8; i++) await sleep(800).then(isRead)
-    order = { customer: 'ada' }
+    orders.push({ customer: 'ada' })
     return { isFound: write => write().then(isRead) }
   }
 

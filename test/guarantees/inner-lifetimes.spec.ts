@@ -92,7 +92,7 @@ describe('a result', () => {
       let cents = 5
       const price = memoizeAll(cluster, () => cents, { ttl: '2s' })
       const pages = await cluster.group<number>(at =>
-        ({ load: (id, { previous }) => previous?.value ?? price[at](id), ttl: '10s' }))
+        ({ load: (id, { previous }) => (previous?.value as number | undefined) ?? price[at](id), ttl: '10s' }))
       await pages.a.get('k')
       cents = 7
       await sleep(2_100)

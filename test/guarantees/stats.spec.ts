@@ -13,8 +13,11 @@ describe('the stats of a group', () => {
     const before = a.stats()
     await a.get(cluster.key('a'))
     expect(before).to.include.keys('gets', 'takenOver', 'evictions', 'hotBytes', 'replicaItems', 'replicaBytes')
-    expect(new Set(Object.values(before))).to.deep.equal(new Set([0]))
+    const { uncached, ...counts } = before
+    expect(new Set([...Object.values(counts), ...Object.values(uncached)])).to.deep.equal(new Set([0]))
     before.loads = 99
+    uncached.context = 99
+    expect(a.stats().uncached.context).to.equal(0)
     expect(a.stats().loads).to.equal(1)
   })
 

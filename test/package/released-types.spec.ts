@@ -44,12 +44,13 @@ const host: ts.CompilerHost = {
   })
 }
 
-/** Applies the changelog's upgrade step for programs that read a duration from options. */
+/** Applies the changelog's upgrade step for programs that read a duration or the release from options. */
 function upgraded (file: string, text: string): string {
   const duration = `import(${JSON.stringify(join(ROOT, 'src/base/types/group.ts'))}).Duration`
   return file.endsWith('/unstorage/options.ts')
     ? text.replace('ttl?: number', `ttl?: Exclude<${duration}, string>`)
     : text.replace('type Duration = number | string', `type Duration = ${duration}`)
+      .replace('release?: string | number', 'release?: string | number | false')
 }
 
 function modeOf (file: string): ts.ResolutionMode {

@@ -1,4 +1,4 @@
-// An upgrade from the last release as its users run it: with its own dependencies, on the oldest Node.js that it allows.
+// An upgrade from the last release as its users run it: with its own dependencies, on its oldest Node.js.
 
 import { expect } from 'chai'
 import { build } from 'esbuild'

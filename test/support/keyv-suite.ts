@@ -76,7 +76,7 @@ export function describeKeyv (version: 5 | 6, load: () => typeof Keyv): void {
 
     it('wrap() runs a function once for the cluster, and once more when its value is stale', async () => {
       const all = (options: WrapOptions): Promise<number[]> =>
-        Promise.all([a, b, a].map(keyv => wrap(keyv, `k${options.ttl}`, make, options)))
+        Promise.all([a, b, a].map(keyv => wrap(keyv, `k${JSON.stringify(options.ttl)}`, make, options)))
       for (const [run, pause] of [[1, 2_000], [1, 0], [2, 0]] as const) {
         expect(await all({ ttl: 60_000, refreshThreshold: 59_000 })).to.deep.equal([run, run, run])
         await sleep(pause)

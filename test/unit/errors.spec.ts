@@ -124,7 +124,7 @@ const rows: Row[] = [
     name: 'InvalidParametersError',
     message: 'key: expected the encoded arguments of a call, such as 7,"USD", ' +
       'got a key that is not cached and is not enough to run the function. ' +
-      "Only its callers can run one that needs `this`, the option `key` or `context: 'caller'`"
+      "Only its callers can run one that needs `this`, a `scope`, the option `key` or `context: 'caller'`"
   },
   { err: new errors.OverloadedError('busy'), name: 'OverloadedError', message: 'busy' },
   {

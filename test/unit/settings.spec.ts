@@ -420,7 +420,7 @@ describe('the options of a group:', () => {
     )
   })
 
-  it('load, encode and decode may be methods that use `this`', () => {
+  it('load, encode and decode may be methods that use `this`', async () => {
     class Loader { readonly #value = 'mine'; load (): string { return this.#value } }
     class Own {
       prefix = Uint8Array.of(7)
@@ -434,7 +434,7 @@ describe('the options of a group:', () => {
     }
     const { load, codec } = groupSettings<string>(Object.assign(new Loader(), { codec: new Own() }))
     expect([
-      load?.('k', { signal: AbortSignal.abort(), setTtl () {}, setTags () {} }),
+      await load?.('k', { signal: AbortSignal.abort(), setTtl () {}, setTags () {} }),
       codec.encode('x'),
       codec.decode(Uint8Array.of())
     ]).to.deep.equal(['mine', Uint8Array.of(7), '7'])

@@ -39,7 +39,7 @@ export class Unshared {
   }
 }
 
-/** A flight fails with this when its run outlasts `loadTimeout`. The caller of the maker goes on waiting for the run. */
+/** Fails a flight whose run outlasts `loadTimeout`. The caller of the maker goes on waiting for the run. */
 export class Overdue extends Unshared {
   readonly run: RunFlight
 

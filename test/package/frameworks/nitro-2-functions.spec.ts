@@ -43,7 +43,7 @@ describe('the package of Nitro 2', () => {
         }
       }]
     })
-    newServer = require<{ newServer: () => Nitro }>('./server.cjs').newServer
+    newServer = require<{ newServer: () => Nitro }>(join(path(), 'server.cjs')).newServer
   })
 
   describeNitro('Nitro 2', (driver, fn, options) => {

@@ -9,7 +9,8 @@ import { orms } from './orms.mjs'
 
 const [name, url] = process.argv.slice(2)
 const orm = await orms[name](url)
-const cache = await createGroupcache({ cluster: name, listen: ['127.0.0.1:0'], discovery: [], context: 'none', log: false })
+const cache =
+  await createGroupcache({ cluster: name, listen: ['127.0.0.1:0'], discovery: [], context: 'none', log: false })
 const current = new AsyncLocalStorage()
 const client = () => current.getStore() ?? orm.client
 const transaction = work => orm.transaction(client(), tx => current.run(tx, work))
