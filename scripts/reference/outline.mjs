@@ -100,7 +100,10 @@ export function outline (project, pages, leftOut) {
       !(declaration.kindOf(ReflectionKind.Class) && member.name === 'name'))
     const section = { ...given, declaration, heading, anchor, comments, signatures, members, entries: new Map() }
     if (kind === 'type') {
-      for (const member of members) targets.set(idOf(member), { file: page.file, anchor, label: `\`${member.name}\`` })
+      // an inherited member is described with the first type that has it
+      for (const member of members.filter(member => !targets.has(idOf(member)))) {
+        targets.set(idOf(member), { file: page.file, anchor, label: `\`${member.name}\`` })
+      }
     } else if (kind === 'object' && declaration.signatures !== undefined) {
       // the object itself can be called
       const heading = `\`${given.prefix.slice(0, -1)}()\``

@@ -9,7 +9,7 @@ const call = name => ({ kind: 'call', name })
 const options = (name, title, more) => ({ kind: 'options', name, title, ...more })
 /** An object that the application calls. Each member gets a heading, and each method needs an example. */
 const object = (name, title, prefix) => ({ kind: 'object', name, title, prefix })
-/** Data, or an interface that only the cache calls. Its members are the rows of a table. */
+/** Data, or an interface that only the cache calls. Its members are the items of a list. */
 const type = (name, title) => ({ kind: 'type', name, title })
 const types = (...names) => names.map(name => type(name))
 /** Lists these members of a section first, in this order, and its other members under "Rarely needed". */

@@ -3,23 +3,29 @@
 import { ReflectionKind, makeRecursiveVisitor } from 'typedoc'
 import { commentsOf, inlineOptionsOf, signaturesOf, tagsOf } from './outline.mjs'
 
-const NOTICE = '<!-- Generated from the doc comments in src/. Change those, and run: npm run docs:api -- --write -->'
-/** A section with more entries, or a page with more sections, begins with a list of them. */
-const MAX_UNLISTED = 4
+const NOTICE = '<!-- Generated from the doc comments by: npm run docs:api -- --write -->'
+/** A section with more entries, or a page with more sections, begins with their names. */
+const MAX_UNLISTED = 6
 /** A longer signature gets a line for each parameter. */
 const MAX_COLUMNS = 100
 /** A default that begins with a value, such as `1_000`, `'owner'` or `[mdns()]`. */
 const LITERAL = /^(?:[\d_]+|'[^']*'|true|false|Infinity|\w+\(\)|\[.*\]|\{.*\})(?=$|[,:;]| under )/
 /** Code, a link, the path of a guide, or the name of an error. */
 const SPECIAL = /`[^`]*`|\[[^\]]*\]\([^)]*\)|\bdocs\/([\w/-]+\.md)(#[\w-]+)?|\b[A-Z]\w+Error\b/g
+/** The index of the reference states this error once for all calls. */
+const WRONG_OPTION = '`InvalidParametersError` when an option is wrong'
 
 const blocks = (...parts) => parts.flat(Infinity).filter(Boolean).join('\n\n')
 /** Overloads repeat what their comments have in common. */
 const unique = texts => [...new Set(texts)]
 const fenced = (language, code) => `\`\`\`${language}\n${code}\n\`\`\``
 const capitalized = text => text.replace(/^[a-z]/, letter => letter.toUpperCase())
-const table = (head, rows) => [head, head.map(() => '---'), ...rows]
-  .map(row => `| ${row.map(cell => cell.replaceAll('|', '\\|').replace(/\n+/g, ' ')).join(' | ')} |`).join('\n')
+const sentence = text => text.replace(/\.?$/, '.')
+/** Further paragraphs and lists of an item are indented under it. */
+const bulleted = items => items.map(item => `- ${item.replace(/\n(?=.)/g, '\n  ')}`).join('\n')
+/** A single item follows its label on the same line. */
+const labelled = (label, items) =>
+  items.length > 0 && `**${label}:**${items.length === 1 ? ` ${items[0]}` : `\n\n${bulleted(items)}`}`
 
 // ---- code ----
 
@@ -110,11 +116,10 @@ export function render (page, targetOf) {
 
   const descriptionOf = comments => blocks(unique(comments.map(({ summary }) => textOf(summary))))
   const textsOf = (comments, tag) => unique(tagsOf(comments, tag).map(({ content }) => textOf(content)))
-  const labelled = (label, items) => items.length > 0 && `**${label}**\n\n${items.map(item => `- ${item}`).join('\n')}`
 
   function defaultOf (option, comments) {
     if (!option.flags.isOptional) return '**Required.**'
-    return `**Default:** ${textsOf(comments, '@default')[0]?.replace(LITERAL, '`$&`')}`
+    return sentence(`**Default:** ${textsOf(comments, '@default')[0]?.replace(LITERAL, '`$&`')}`)
   }
 
   // Signatures are `typescript` and examples are `ts`, because only the latter are compiled by the tests.
@@ -122,10 +127,15 @@ export function render (page, targetOf) {
     return unique(tagsOf(comments, '@example').map(({ content }) => content.map(({ text }) => text).join('').trim()))
   }
 
+  const linkedTypes = new Set()
+
+  /** Links to the guides that the comments name, and to the types that the page has not linked to yet. */
   function seeAlso (comments, types) {
     const targets = new Map(types.flatMap(type => targetOf(type) ?? []).map(target => [hrefOf(target), target]))
-    const links = [...[...targets.values()].map(target => link(target)), ...textsOf(comments, '@see')]
-    return links.length > 0 && `See also ${links.join(', ')}.`
+    const hrefs = [...targets.keys()].filter(href => !linkedTypes.has(href))
+    for (const href of hrefs) linkedTypes.add(href)
+    const links = [...hrefs.map(href => link(targets.get(href))), ...textsOf(comments, '@see')]
+    return links.length > 0 && `See ${links.join(', ')}.`
   }
 
   // ---- entries ----
@@ -135,17 +145,18 @@ export function render (page, targetOf) {
     const parameters = signatures.flatMap(signature => [
       ...[...signature.typeParameters ?? [], ...signature.parameters ?? []]
         .filter(({ comment }) => comment !== undefined)
-        .map(({ name, comment }) => `\`${name}\`: ${textOf(comment.summary).replace(/\.?$/, '.')}`),
+        .map(({ name, comment }) => `\`${name}\`: ${sentence(textOf(comment.summary))}`),
       ...inlineOptionsOf(signature).map(option =>
         `\`options.${option.name}\`: ${textOf(option.comment.summary)} ${defaultOf(option, [option.comment])}`)
     ])
+    const errors = textsOf(comments, '@throws').filter(text => text !== WRONG_OPTION)
     const code = unique(signatures.map(signature => signatureOf(name, signature))).join('\n')
     return [
       code && fenced('typescript', code),
       descriptionOf(comments),
       labelled('Parameters', unique(parameters)),
       textsOf(comments, '@returns').map(text => `**Returns** ${text}.`),
-      labelled('Errors', textsOf(comments, '@throws').map(text => `${capitalized(text)}.`)),
+      labelled('Errors', errors.map(text => sentence(capitalized(text)))),
       examplesOf(comments),
       seeAlso(comments, signatures.length > 0 ? typesIn(declaration) : [])
     ]
@@ -155,28 +166,32 @@ export function render (page, targetOf) {
     const code = `\`${typeOf(declaration)}\``
     const types = typesIn(declaration)
     const only = types.length === 1 && code.startsWith(`\`${types[0].name}`) ? targetOf(types[0]) : undefined
-    const facts = [`**Type:** ${only === undefined ? code : link(only, code)}`]
+    const facts = [`**Type:** ${only === undefined ? code : link(only, code)}.`]
     if (isOption) facts.push(defaultOf(declaration, comments))
     return [
-      facts.map(fact => `- ${fact}`).join('\n'),
+      facts.join(' '),
       descriptionOf(comments),
       examplesOf(comments),
       seeAlso(comments, only === undefined ? types : [])
     ]
   }
 
-  function renderType ({ declaration, comments, members }) {
+  /** Links to the members that are described with another type. */
+  const inheritedOf = members =>
+    members.length > 0 && `It also has ${members.map(member => link(targetOf(member))).join(', ')}.`
+
+  function renderType ({ declaration, anchor, comments, members }) {
     const name = declaration.name + typeParametersOf(declaration)
-    const rows = members.map(member => [
-      `\`${member.name}${member.flags.isOptional ? '?' : ''}\``,
-      `\`${typeOf(member)}\``,
-      descriptionOf(commentsOf(member))
-    ])
-    const head = ['Name', 'Type', ...rows.some(([, , description]) => description !== '') ? ['Description'] : []]
+    const own = members.filter(member => targetOf(member).anchor === anchor)
+    const items = own.map(member => {
+      const field = `\`${member.name}${member.flags.isOptional ? '?' : ''}\` (\`${typeOf(member)}\`)`
+      return [field, descriptionOf(commentsOf(member))].filter(Boolean).join(': ')
+    })
     return [
       declaration.type !== undefined && fenced('typescript', `type ${name} = ${typeOf(declaration)}`),
       descriptionOf(comments),
-      rows.length > 0 && table(head, rows.map(row => row.slice(0, head.length))),
+      bulleted(items),
+      inheritedOf(members.filter(member => !own.includes(member))),
       examplesOf(comments),
       seeAlso(comments, members.flatMap(typesIn).filter(type => type !== declaration))
     ]
@@ -191,11 +206,8 @@ export function render (page, targetOf) {
     return { common, rare: all.filter(entry => !common.includes(entry)) }
   }
 
-  function overviewOf (entries) {
-    const firstSentence = ({ comments }) => /^.*?(?:\.(?= |$)|$)/m.exec(descriptionOf(comments))[0]
-    const rows = entries.map(entry => [`[${entry.label}](#${entry.anchor})`, firstSentence(entry)])
-    return rows.length > MAX_UNLISTED && table(['Name', 'Purpose'], rows)
-  }
+  const overviewOf = entries =>
+    entries.length > MAX_UNLISTED && entries.map(({ label, anchor }) => `[${label}](#${anchor})`).join(', ')
 
   const renderEntries = (entries, kind, level) => entries.map(entry => [
     `${level} ${entry.heading}`,
@@ -205,14 +217,12 @@ export function render (page, targetOf) {
   function renderMembers (section) {
     const { kind, declaration, comments, members, entries, isRare } = section
     const { common, rare } = entriesOf(section)
-    const shared = members.filter(member => !entries.has(member)).map(member => link(targetOf(member)))
     return [
       `**Type:** \`${declaration.name}${typeParametersOf(declaration)}\``,
       descriptionOf(comments),
       seeAlso(comments, []),
-      overviewOf(common),
-      shared.length > 0 && `These are accepted too: ${shared.join(', ')}.`,
-      rare.length > 0 && 'The others are [rarely needed](#rarely-needed).',
+      inheritedOf(members.filter(member => !entries.has(member))),
+      overviewOf([...common, ...rare]),
       renderEntries(common, kind, isRare ? '####' : '###')
     ]
   }
@@ -227,7 +237,7 @@ export function render (page, targetOf) {
     if (section.isRare) return [renderSection(section)]
     const { rare } = entriesOf(section)
     if (rare.length === 0) return []
-    return [[`### ${section.heading}, continued`, overviewOf(rare), renderEntries(rare, section.kind, '####')]]
+    return [[`### ${section.heading}, continued`, renderEntries(rare, section.kind, '####')]]
   }
 
   const common = page.sections.filter(({ isRare }) => !isRare)
@@ -238,7 +248,7 @@ export function render (page, targetOf) {
     NOTICE,
     `# ${page.title}`,
     'Part of the [reference](README.md).',
-    page.sections.length > MAX_UNLISTED && `On this page: ${contents.join(', ')}.`,
+    contents.length > MAX_UNLISTED && `On this page: ${contents.join(', ')}.`,
     common.map(renderSection),
     rare.length > 0 && ['## Rarely needed', rare]
   ) + '\n'
