@@ -110,13 +110,13 @@ export type { ClusterSecurity, ClusterSecurityInit }
 
 /**
  * Starts a member of a cluster, and resolves when it listens. The member has a libp2p node of its own, with TCP, Noise,
- * Yamux and gossipsub. It looks for the others in the background; {@link Groupcache.ready} waits for them.
+ * Yamux and gossipsub. The search for other members runs in the background; {@link Groupcache.ready} waits for it.
  *
  * Each call starts another member, so where a development server evaluates the module again, keep the promise on
  * `globalThis`.
  *
- * @throws InvalidParametersError when an option is wrong or unknown
- * @throws ListenError when it cannot listen, because a port is in use or an address belongs to another host
+ * @throws InvalidParametersError when an option is wrong
+ * @throws ListenError when a port is in use or an address belongs to another host
  * @example
  * import { createGroupcache } from 'groupcache'
  *

@@ -8,8 +8,7 @@ import { host, mdns } from '../discovery/mdns.ts'
 import type { Discovery, GroupcacheOptions } from '../base/types/groupcache.ts'
 
 /**
- * Returns the options that the `GROUPCACHE_*` variables give, and no others. So it can override the options in your
- * code, or be overridden by them. It reads the files that the variables name.
+ * Returns the options that the `GROUPCACHE_*` variables give, and no others. Files that the variables name are read.
  *
  * @param env - the variables; by default those of this process
  * @throws InvalidParametersError when a variable is malformed, or its file cannot be read

@@ -30,8 +30,7 @@ export interface Stoppable {
 /**
  * Stops a cache gracefully when this process gets a signal. The cache hands over its values, waits for the server's
  * requests, for `drain` and for its own writes, and leaves the cluster. Then the process ends by that signal, unless
- * others listen for it. Another Ctrl-C, a second or more after the first, ends it at once. If a step fails, the warning
- * `GROUPCACHE_STOP_FAILED` says why, and the other steps still run.
+ * the application listens for the signal too.
  *
  * If PM2 has `shutdown_with_message`, as it needs on Windows, its message `shutdown` counts as a signal. The process
  * then exits, after `timeout` at the latest if others listen for messages.

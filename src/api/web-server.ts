@@ -40,8 +40,7 @@ export interface StopOptions {
    */
   signals?: readonly NodeJS.Signals[] | undefined
   /**
-   * This process's web server, which ends before the cache does. It takes no more connections, and answers the requests
-   * that it has, which may still need the cache.
+   * This process's web server, which ends before the cache does.
    *
    * Pass a server of `node:http`, or that of Express (`app.listen()`), Fastify (`app.server`), Hono (`serve()`),
    * `Bun.serve()` or `Deno.serve()`.
@@ -52,9 +51,9 @@ export interface StopOptions {
    */
   server?: NodeServer | BunServer | DenoServer | undefined
   /**
-   * Ends other work that needs the cache, as `() => worker.close()` does for a queue. It is called at the signal, while
-   * the server ends, and the cache stops when its promise has settled. If it calls {@link endServer}, its `timeout`
-   * starts again once that server has ended.
+   * Ends other work that needs the cache, as `() => worker.close()` does for a queue. The function is called at the
+   * signal, and the cache stops when its promise has settled. If the function calls {@link endServer}, `timeout` starts
+   * again once that server has ended.
    *
    * @default none
    * @example
@@ -126,8 +125,8 @@ function isDenoServer (server: unknown): server is DenoServer {
 }
 
 /**
- * Has a web server answer the requests that it has, and take no more. Unlike `server.close()`, it does not wait for
- * clients that keep using their connections.
+ * Has a web server answer the requests that it has, and take no more. Unlike `server.close()`, the call does not wait
+ * for clients that keep using their connections.
  *
  * @param timeout - how long the requests may take: by default 5 seconds, or inside `drain` the shutdown's
  * {@link StopOptions.timeout} if that is shorter

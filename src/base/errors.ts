@@ -35,7 +35,7 @@ abstract class KeyError extends Error {
   readonly group: string
   /** The key. It is not enumerable, so that logs do not show it. */
   declare readonly key: string
-  /** The member at which it happened, or `undefined` for this one. */
+  /** The member at which the error happened, or `undefined` for this one. */
   readonly peerId: PeerId | undefined
 
   constructor (message: string, init: KeyErrorInit) {
@@ -149,7 +149,7 @@ export class LoadError extends KeyError {
   override name = 'LoadError'
   /** Why the members that were asked earlier gave no value, if any were asked. */
   earlier: Error | undefined = undefined
-  /** See {@link LoadCircleError}: it travels with the error. */
+  /** The `circle` of a {@link LoadCircleError} among the causes. */
   declare readonly circle?: LoadCircleError['circle']
   /** The HTTP status of `cause`. */
   declare readonly status?: number
@@ -280,7 +280,7 @@ export class GroupNotFoundError extends Error {
   override name = 'GroupNotFoundError'
   /** The name of the group. */
   readonly group: string
-  /** The member that lacks it, or `undefined` for this one. */
+  /** The member that lacks the group, or `undefined` for this one. */
   readonly peerId: PeerId | undefined
 
   constructor (group: string, peerId?: PeerId) {
@@ -346,7 +346,7 @@ export class PeerUnreachableError extends Error {
   override name = 'PeerUnreachableError'
   /** The peer that was dialled. */
   readonly peer: string
-  /** Its host answered that nothing listens there, at every address: the process is gone. */
+  /** The peer's host answered that nothing listens there, at every address: the process is gone. */
   readonly refused: boolean
 
   constructor (peer: string, reason: string, cause?: unknown, refused = false, displayName = peer) {
@@ -358,7 +358,7 @@ export class PeerUnreachableError extends Error {
 
 /**
  * A peer and this member refuse each other: their secrets or their clusters differ, or this member's `allow` does not
- * list it; `cause` is what libp2p said. The ring is unchanged.
+ * list it; `cause` is libp2p's error. The ring is unchanged.
  */
 export class HandshakeRefusedError extends Error {
   override name = 'HandshakeRefusedError'
@@ -372,8 +372,8 @@ export class HandshakeRefusedError extends Error {
 }
 
 /**
- * This member cannot listen: a port is in use, or an address is another host's; `cause` is what libp2p said. It is not
- * started.
+ * This member cannot listen: a port is in use, or an address is another host's; `cause` is libp2p's error. The member
+ * is not started.
  */
 export class ListenError extends Error {
   override name = 'ListenError'
@@ -407,7 +407,7 @@ export class NameTakenError extends Error {
   override name = 'NameTakenError'
   /** The name. */
   readonly taken: string
-  /** The member that has it. */
+  /** The member that has the name. */
   readonly peerId: PeerId
 
   constructor ({ name, peerId }: { name: string; peerId: PeerId }) {

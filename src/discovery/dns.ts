@@ -69,12 +69,12 @@ const QUERY = { timeout: 2_000, tries: 2 }
 const EAGER = { jitter: 0.25, first: 500 }
 
 /**
- * Finds members by the records of a DNS name, such as that of a headless Service in Kubernetes. It resolves the name at
- * once and then every `interval`, and connects to all its addresses. No peer ids are needed, and this member's own
- * address among them does no harm. With manual membership, the peers that answer at the addresses become the members.
- * If the resolver fails, or returns no address, the known addresses stay.
+ * Finds members by the records of a DNS name, such as that of a headless Service in Kubernetes. The name is resolved at
+ * once and then every `interval`, and may list this member too. If the look-up fails, or returns no address, the known
+ * addresses stay.
  *
  * @throws InvalidParametersError when an option is wrong, or the port is missing
+ * @see docs/discovery.md
  * @example
  * import { dns } from 'groupcache'
  *

@@ -25,9 +25,9 @@ export interface MdnsInit {
 }
 
 /**
- * Finds the members of the same cluster on the local network, by multicast DNS. Unlike the default discovery, it also
- * dials other users' processes and those with another `NODE_ENV`. Clouds have no multicast: use `dns`, `bootstrap` or
- * `pull` there.
+ * Finds the members of the same cluster on the local network, by multicast DNS. Unlike the default discovery, `mdns`
+ * also dials other users' processes and those with another `NODE_ENV`. Clouds have no multicast: use `dns`, `bootstrap`
+ * or `pull` there.
  *
  * @throws InvalidParametersError when an option is wrong
  * @example

@@ -7,7 +7,7 @@ import type { Discovery } from '../base/types/groupcache.ts'
 import type { Clock } from '../util/clock.ts'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
-/** Returns the addresses of all members. It should throw if it cannot find them out. */
+/** Returns the addresses of all members. The function should throw if its registry does not answer. */
 export type PullFunction = (options: {
   signal: AbortSignal
 }) => Iterable<string | Multiaddr> | Promise<Iterable<string | Multiaddr>>
@@ -27,12 +27,11 @@ export interface PullInit {
 }
 
 /**
- * Finds members by calling your function, which may ask a registry or a table. It calls `fn` at once and then every
- * `interval`. `fn` returns the addresses of all members, and may include this one's. With manual membership they become
- * the members; otherwise those that are not connected yet are dialled.
+ * Finds members by calling `fn` at once and then every `interval`. `fn` returns the addresses of all members, for
+ * example from a registry, and may include this member's own.
  *
- * If `fn` throws, or returns no addresses, the known addresses stay. After 30 seconds without an answer its signal
- * aborts, and it is called again. Only the first 1,000 addresses count.
+ * If `fn` throws, or returns no addresses, the known addresses stay. After 30 seconds without an answer, the signal
+ * aborts and `fn` is called again. Only the first 1,000 addresses count.
  *
  * @throws InvalidParametersError when `fn` is not a function, or an option is wrong
  * @example

@@ -43,7 +43,8 @@ export interface GroupcacheComponents {
 export interface RpcInit {
   /**
    * How long another member may send nothing at all before a request to it fails, at least 10 ms. A slow load does not
-   * count, because a member that is loading still answers pings.
+   * count, because a loading member still answers pings. This is also how long a member with a blocked event loop keeps
+   * its keys.
    *
    * @default '10s'
    * @example
@@ -59,30 +60,30 @@ export interface RpcInit {
 export interface Timing {
   /**
    * The time between two probes (pings) that a member sends.
-   * @default 300, or that of the preset
+   * @default 300; 150 with `local`, 1,000 with `wan`
    * @example
    * await createGroupcache({ membership: { probeInterval: 500 } })
    */
   probeInterval: number
   /**
    * A probed member is suspected if it has not answered within this time, neither directly nor through other members.
-   * @default 500, or that of the preset
+   * @default 500; 300 with `local`, 2,000 with `wan`
    * @example
    * await createGroupcache({ membership: { probeTimeout: '1s' } })
    */
   probeTimeout: number
   /**
-   * How long a suspect may stay silent if three other members suspect it too. It is then probed one last time, and
-   * declared dead if it does not answer.
+   * How long a suspect may stay silent if three other members suspect it too. The suspect is then probed one last time,
+   * and declared dead if it does not answer.
    *
-   * @default 3_300, or that of the preset
+   * @default 3_300; 1,900 with `local`, 6,000 with `wan`
    * @example
    * await createGroupcache({ membership: { suspicionMin: '4s' } })
    */
   suspicionMin: number
   /**
-   * How long a suspect may stay silent if no other member suspects it. It must be at least `suspicionMin`.
-   * @default 5_200, or that of the preset
+   * How long a suspect may stay silent if no other member suspects it, at least `suspicionMin`.
+   * @default 5_200; 3,800 with `local`, 18,000 with `wan`
    * @example
    * await createGroupcache({ membership: { suspicionMax: '10s' } })
    */
@@ -96,7 +97,7 @@ export interface Timing {
   indirectProbes: number
   /**
    * The time between two attempts to reconnect to a dead member, which is what heals a partition.
-   * @default 1_000, or that of the preset
+   * @default 1_000; 500 with `local`, 3,000 with `wan`
    * @example
    * await createGroupcache({ membership: { redialInterval: '5s' } })
    */
@@ -114,22 +115,12 @@ export interface Timing {
 export type TimingPreset = 'local' | 'lan' | 'wan'
 
 /**
- * How fast members notice that one of them has failed. `preset` selects a column of this table, and the other fields
- * override single values. Times are in milliseconds, and must be at least 20.
+ * How fast members notice that one of them has failed. Each field overrides one value of the `preset`. Times must be at
+ * least 20 ms.
  *
- * | Field | `local` | `lan` | `wan` |
- * |---|--:|--:|--:|
- * | `probeInterval` | 150 | 300 | 1,000 |
- * | `probeTimeout` | 300 | 500 | 2,000 |
- * | `suspicionMin` | 1,900 | 3,300 | 6,000 |
- * | `suspicionMax` | 3,800 | 5,200 | 18,000 |
- * | `indirectProbes` | 3 | 3 | 3 |
- * | `redialInterval` | 500 | 1,000 | 3,000 |
- * | `exchangeInterval` | 30,000 | 30,000 | 30,000 |
- *
- * A killed process is declared dead almost at once, because its connections close. A frozen one is declared dead after
+ * A killed process is declared dead almost at once, because its connections close. A paused one is declared dead after
  * about `1.6 × probeInterval + 2 × probeTimeout` plus the suspicion time, which grows slowly above a hundred members.
- * That is about five seconds with `lan`. `2 × probeTimeout + suspicionMin` must be at least 2,500 ms.
+ * The sum is about five seconds with `lan`. `2 × probeTimeout + suspicionMin` must be at least 2,500 ms.
  */
 export interface MembershipInit extends Partial<Record<Exclude<keyof Timing, 'indirectProbes'>, Duration>> {
   indirectProbes?: number
@@ -144,10 +135,7 @@ export interface MembershipInit extends Partial<Record<Exclude<keyof Timing, 'in
   preset?: TimingPreset | undefined
 }
 
-/**
- * Limits for the hand-over, in which a stopping member passes its values to their new owners, the most recently used
- * first.
- */
+/** The fields of {@link GroupcacheOptions.handOver}. */
 export interface HandOverInit {
   /**
    * How long the hand-over may delay `stop()`.
@@ -182,10 +170,7 @@ export interface HandOverProgress {
   readonly isDone: boolean
 }
 
-/**
- * The `detail` of the event `group:old`: a group serves stale values, by `staleWhileRevalidate` or `staleIfError`,
- * because loads fail in this process.
- */
+/** The `detail` of the event `group:old`. */
 export interface OldValues {
   /** The name of the group. */
   readonly group: string
@@ -197,10 +182,7 @@ export interface OldValues {
   readonly isOver: boolean
 }
 
-/**
- * The `detail` of the event `group:mismatch`: a cached value differs from the database, and no write has reached it.
- * See {@link GroupOptions.verify}.
- */
+/** The `detail` of the event `group:mismatch`: see {@link GroupOptions.verify}. */
 export interface Mismatch {
   /** The name of the group. */
   readonly group: string
@@ -223,7 +205,6 @@ export interface WriteOptions<T> {
    *
    * @default none
    * @example
-   * await cache.write(() => db.updateUser(id, changes), { tags: [`user:${id}`] })
    * await cache.write(() => sql`delete from carts returning id`, { tags: rows => rows.map(row => `cart:${row.id}`) })
    */
   tags?: readonly string[] | ((result: T) => readonly string[]) | undefined
@@ -238,11 +219,11 @@ export interface GroupcacheInit {
    * The name of the cluster. Processes with the same name share one cache, whatever code they run, and never join
    * another cluster.
    *
-   * Without this option, the name is `'default'`, but only processes of the same application join. An application is
-   * identified by the `name` in the nearest `package.json` above the main script, or else by that script's file name.
-   * If such a file may not be read, the start is refused.
+   * By default, only processes of the same application join: those with the same `name` in the nearest `package.json`
+   * above the main script, or else with the same file name of that script. If the process may not read such a file, the
+   * start is refused.
    *
-   * @default one cluster for each application
+   * @default 'default', with one cluster for each application
    * @example
    * await createGroupcache({ cluster: 'shop' })
    */
@@ -258,9 +239,8 @@ export interface GroupcacheInit {
    */
   name?: string | undefined
   /**
-   * With false, this process caches nothing. Every call runs its function or loader, and a get without one misses. The
-   * member owns no keys, but its removals still reach the others, and its `set` removes the key. So a rolling deploy
-   * can turn caching off, and on again.
+   * With `false`, this process caches nothing: every call runs its function or loader, and a get without one misses.
+   * Removals still reach the other members, and `set` removes the key.
    *
    * @default true
    * @see docs/operating.md#turning-caching-off
@@ -269,8 +249,8 @@ export interface GroupcacheInit {
    */
   enabled?: boolean | undefined
   /**
-   * This member's share of the keys, relative to the others': from 0.1 to 10, or 0. With 0 it is a client-only member,
-   * which owns no keys and keeps only local copies. Its loaders run for keys whose owners have no loader.
+   * This member's share of the keys, relative to the others': from 0.1 to 10, or 0. With 0, the member is client-only:
+   * it owns no keys and keeps only local copies. Its loaders run for keys whose owners have no loader.
    *
    * @default 1
    * @see docs/stores.md
@@ -279,11 +259,10 @@ export interface GroupcacheInit {
    */
   weight?: number | undefined
   /**
-   * The failure zone of this member: a data centre, a rack, or a cloud's availability zone. In groups with `copies: 2`,
-   * the replica of a value goes to another zone if there is one, or else to another machine if there is one.
+   * The failure zone of this member, such as a cloud's availability zone. With `copies: 2`, a replica goes to another
+   * zone if possible, or else to another machine.
    *
-   * @default the environment variable `GROUPCACHE_ZONE`. Without either, only machines count; members detect by
-   * themselves which of them share a machine
+   * @default the environment variable `GROUPCACHE_ZONE`, or else none
    * @see docs/memory.md#machines-and-zones
    * @example
    * await createGroupcache({ zone: 'eu-1a' })
@@ -303,8 +282,8 @@ export interface GroupcacheInit {
   release?: string | number | false | undefined
   /**
    * Says that no memoized function depends on the async context, which may hold a request id, for example. Calls inside
-   * a context are then cached, and their function runs outside it. Unlike {@link MemoizeOptions.context}, this says
-   * nothing about `this` or arguments.
+   * a context are then cached, and their function runs outside the context. Unlike {@link MemoizeOptions.context}, this
+   * option says nothing about `this` or arguments.
    *
    * @default a call inside an async context of the application runs uncached, unless there is a {@link scope}
    * @see docs/tenants-and-transactions.md
@@ -313,8 +292,8 @@ export interface GroupcacheInit {
    */
   context?: 'none' | undefined
   /**
-   * Keeps the results of memoized functions apart by a value in the async context, such as the tenant. It is the
-   * {@link MemoizeOptions.scope} of each function that has none.
+   * Keeps the results of memoized functions apart by a value in the async context, such as the tenant. This option is
+   * the default of {@link MemoizeOptions.scope}.
    *
    * @default none
    * @see docs/tenants-and-transactions.md
@@ -327,8 +306,8 @@ export interface GroupcacheInit {
   scope?: MemoizeScope | false | undefined
   /**
    * The number of members that this one must reach to use the cache, which keeps writes reliable in a network
-   * partition. Members of weight above 0 count, including this one. While it reaches fewer, it serves and stores
-   * nothing: its gets run the loader, and its writes reject with an InvalidationIncompleteError.
+   * partition. Members of weight above 0 count, including this one. Below the quorum, gets run the loader, and writes
+   * reject with an InvalidationIncompleteError.
    *
    * Give all members the same number: more than half of the most that ever run at once.
    *
@@ -339,19 +318,18 @@ export interface GroupcacheInit {
    */
   quorum?: number | undefined
   /**
-   * The longest time that a write keeps its caller waiting, for example for a frozen member. The call then resolves,
-   * and the write goes on in the background. Until it is complete, reads may return the old value. A set whose owner
-   * has not stored the value by then ends as a removal. You cannot combine this option with `quorum`.
+   * The longest time that a write keeps its caller waiting. The write then goes on in the background, and reads may
+   * return the old value until it is complete. An overdue set ends as a removal if the owner has not stored the value.
+   * You cannot combine this option with `quorum`.
    *
-   * @default no limit: a call resolves when its write is complete
+   * @default no limit
    * @see docs/coherence.md#writing-without-waiting
    * @example
    * await createGroupcache({ maxWriteWait: '50ms' })
    */
   maxWriteWait?: Duration | undefined
   /**
-   * Classes whose instances are cached, in all groups that have the default codec or wrap it. A group's own `classes`
-   * are added.
+   * Adds to the {@link GroupOptions.classes} of all groups that have the default codec or wrap it.
    *
    * @default none
    * @see docs/values.md#listing-classes
@@ -362,9 +340,8 @@ export interface GroupcacheInit {
    */
   classes?: GroupOptions<unknown>['classes']
   /**
-   * Makes this member a store, which keeps values of every group that any member has, and needs no code for them. If a
-   * value is missing, a member that asks for it and has the loader loads it, once for the cluster. A store's `weight`
-   * cannot be 0.
+   * Makes this member a store, which keeps values of every group that any member has, and needs no code for them. A
+   * store's `weight` cannot be 0.
    *
    * @default false
    * @see docs/stores.md
@@ -374,10 +351,10 @@ export interface GroupcacheInit {
   store?: boolean | undefined
   /**
    * How this member finds the others: any of {@link mdns}, {@link host}, {@link dns}, {@link bootstrap} and
-   * {@link pull}. All run at the same time. With `[]`, it looks for nobody. It is required with
-   * `NODE_ENV=production` in Kubernetes, unless `membership` is `'manual'`.
+   * {@link pull}. With `[]`, the member looks for nobody. The option is required with `NODE_ENV=production` in
+   * Kubernetes, unless `membership` is `'manual'`.
    *
-   * @default multicast DNS. Without `secret` or `allow`, it dials only processes of the same deployment
+   * @default multicast DNS. Without `secret` or `allow`, only processes of the same deployment are dialled
    * @see docs/discovery.md
    * @example
    * import { dns } from 'groupcache'
@@ -408,7 +385,7 @@ export interface GroupcacheInit {
   rpc?: RpcInit | undefined
   /**
    * The memory limit of all groups of this process together, at least 1,024 bytes. Each group's own `maxBytes` applies
-   * as well. Beyond this limit, values are evicted across all groups, by the same rules as within one group.
+   * as well.
    *
    * @default a quarter of the memory that the process may take, or half of V8's heap limit if that is less; never less
    * than the sum of the groups' explicit `maxBytes`. With `store`: half of that memory, or V8's heap limit if that is
@@ -419,9 +396,8 @@ export interface GroupcacheInit {
    */
   maxBytes?: Size | undefined
   /**
-   * Limits the hand-over of values when this member stops. It gives up its keys, keeps answering, and passes its values
-   * to their new owners, the most recently used first. Manual membership has no hand-over, because the other members
-   * are not notified of the change.
+   * Limits the hand-over, in which a stopping member passes its values to their new owners, the most recently used
+   * first. Manual membership has no hand-over, because the other members are not notified of the change.
    *
    * @default `{ timeout: '5s', maxBytes: '1 GiB' }`
    * @see docs/deploying.md#hand-over
@@ -430,23 +406,20 @@ export interface GroupcacheInit {
    */
   handOver?: HandOverInit | undefined
   /**
-   * A directory in which values survive a restart of the whole cluster. `stop()` writes the values there that it cannot
-   * hand to another member, and the next processes restore the values of their own keys. All members of the cluster
-   * must share it. `handOver` limits how long that takes, and how much is kept.
+   * A directory in which values survive a restart of the whole cluster. All members must share the directory. `stop()`
+   * saves the values there that no other member takes, within the limits of `handOver`.
    *
-   * @default none: when the last member stops, its values are gone
+   * @default none
    * @see docs/deploying.md#a-restart-of-everything
    * @example
    * await createGroupcache({ folder: '/var/cache/shop' })
    */
   folder?: string | undefined
   /**
-   * Where log messages go: `console`, or a logger of pino or winston. The cache logs one line when a member has died,
-   * is back or has left, when a loader fails or has recovered, when a group has too little memory, and when a member
-   * cannot be reached. With `false` there is no log, but a group that serves stale values still causes Node.js
-   * warnings.
+   * Where log messages go: `console`, or a logger of pino or winston. With `false` there is no log, but stale values
+   * after failed loads and the findings of `verify` still cause Node.js warnings.
    *
-   * @default Node.js warnings, except for members that leave; docs/troubleshooting.md has their codes
+   * @default Node.js warnings, except for members that leave
    * @see docs/operating.md#logs
    * @example
    * await createGroupcache({ log: console })
@@ -455,8 +428,8 @@ export interface GroupcacheInit {
 }
 
 /**
- * The logger methods that the cache calls. `console` and the loggers of pino and winston have them. A logger that also
- * has `child(fields)`, as pino and winston do, gets the fields of each line that way.
+ * The logger methods that the cache calls. A logger that also has `child(fields)`, as pino and winston do, gets the
+ * fields of each line.
  */
 export interface GroupcacheLog {
   info (message: string): void
@@ -466,7 +439,7 @@ export interface GroupcacheLog {
 /** The argument of {@link createGroupcache}. */
 export interface GroupcacheOptions extends GroupcacheInit {
   /**
-   * The addresses on which this member accepts other members. With `[]`, it only makes outgoing connections.
+   * The addresses on which this member accepts other members. With `[]`, the member only makes outgoing connections.
    *
    * An address is `'10.0.0.7:4001'`, `'[::1]:4001'`, or a libp2p multiaddr such as `'/ip4/10.0.0.7/tcp/4001'`. Port 0
    * is any free port. With a range such as `'0.0.0.0:4001-4016'`, the member takes one free port of the range.
@@ -485,8 +458,8 @@ export interface GroupcacheOptions extends GroupcacheInit {
    */
   announce?: string[] | undefined
   /**
-   * Determines the peer id, the cryptographic identity of this process. Give each process its own key, and store it if
-   * the peer id must survive a restart, as it must for `allow`.
+   * Determines the peer id, the cryptographic identity of this process. Give each process its own key. With `allow`,
+   * the key must survive a restart.
    *
    * @default a new Ed25519 key at each start
    * @example
@@ -515,10 +488,10 @@ export interface GroupcacheOptions extends GroupcacheInit {
   // eslint-disable-next-line @typescript-eslint/no-explicit-any -- each implementation names the components it needs
   metrics?: ((components: any) => Metrics) | undefined
   /**
-   * A shared secret: only members that have it can connect. It needs at least 8 bytes; a string counts as its UTF-8.
-   * Use 32 random bytes, because anybody who can reach the port can test guesses without limit.
+   * A shared secret of at least 8 bytes, without which no member can connect. A string counts as its UTF-8. Use 32
+   * random bytes, because anybody who can reach the port can test guesses without limit.
    *
-   * Of a list, the first secret is offered and all are accepted, so that you can rotate a secret without an outage.
+   * To rotate a secret, pass a list: the first is offered, and all are accepted.
    *
    * @default none: whoever reaches the port from a private network or this subnet, and knows the cluster's name, can
    *   join
@@ -529,7 +502,7 @@ export interface GroupcacheOptions extends GroupcacheInit {
   secret?: Secret | readonly Secret[]
   /**
    * The peer ids that may connect and be members. With `[]`, none may. Give each member a permanent `privateKey`, and
-   * all members the same list. You can combine it with `secret`.
+   * all members the same list.
    *
    * @default all peers
    * @see docs/security.md#the-allow-list
@@ -539,7 +512,7 @@ export interface GroupcacheOptions extends GroupcacheInit {
   allow?: ReadonlyArray<string | PeerId>
 }
 
-/** A secret of at least 8 bytes; see {@link GroupcacheOptions.secret}. */
+/** See {@link GroupcacheOptions.secret}. */
 export type Secret = string | Uint8Array
 
 /**
@@ -561,7 +534,7 @@ export interface GroupcacheEvents {
    * again.
    */
   'group:old': CustomEvent<OldValues>
-  /** The option `verify` has found a cached value that differs from the database. */
+  /** The option `verify` has found an outdated value. */
   'group:mismatch': CustomEvent<Mismatch>
   /** Progress of a hand-over of values to their new owners. Fires after each batch, and at the end. */
   'handover:progress': CustomEvent<HandOverProgress>
@@ -594,28 +567,27 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
   /**
    * The members that are alive or suspect, including this one.
    * @example
-   * for (const { displayName, state, weight } of cache.members) console.log(displayName, state, weight)
+   * const names = cache.members.map(member => member.displayName)
    */
   readonly members: readonly Member[]
   /**
-   * Creates a group: a named set of cached values with its own loader. Every member creates the same groups. Called
-   * with a name alone, it returns the existing group, or creates one that the first later call with options configures.
+   * Creates a group: a named set of cached values with its own loader. Every member creates the same groups. With a
+   * name alone, the call returns the existing group, or creates one that the first later call with options configures.
    *
    * @throws DuplicateGroupError when this process has a group of that name, and there are options without `replace`
    * @throws InvalidParametersError when an option is wrong, or the name is not a string of 1 to 255 bytes
    * @example
    * const users = cache.group('users', { load: id => db.findUser(id), ttl: '5m' })
-   *
-   * // in another file
-   * const same = cache.group<User>('users')
    */
   group<V, Absent = undefined> (name: string, options?: OptionsWithAbsent<V>): Group<V, Absent>
   group<V> (name: string, options?: GroupOptions<V>): Group<V>
   /**
-   * Returns a function like `fn` whose results are cached once for the cluster. They are kept in the group `name`. On a
-   * miss, one caller runs `fn` with its own arguments and `this`, and the others wait for the result. The arguments
-   * make the key, so they must be data, unless the option `key` is given. An AbortSignal among them ends that caller's
-   * wait.
+   * Returns a function like `fn` whose results are cached once for the cluster, in the group `name`. On a miss, one
+   * caller runs `fn`, and the others wait for the result. The arguments make the key, so they must be data, unless the
+   * option `key` is given. An AbortSignal among them ends that caller's wait.
+   *
+   * A call inside an async context of the application runs uncached, unless the cache or the function has `scope` or
+   * `context`.
    *
    * @throws as {@link group}
    * @see docs/loaders.md#memoize
@@ -629,15 +601,12 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
     name: string, fn: F, options?: MemoizeOptions<Parameters<F>, Awaited<ReturnType<F>>>
   ): Memoized<Parameters<F>, Awaited<ReturnType<F>>>
   /**
-   * Removes the values with a tag from every group of the cluster. That includes groups that this process does not
-   * have. When the call resolves, no member serves such a value, not even one that a loader was building from a value
-   * of another group.
+   * Removes the values with a tag from every group of the cluster, including groups that this process lacks. When the
+   * call resolves, no member serves such a value, or a result that was built from one.
    *
-   * @param tag - one tag or several, which are sent together. More than 100,000 remove all values instead
-   * @throws InvalidationIncompleteError when a member could not be reached, or this one lacks its `quorum`. The error's
-   * `group` may be the empty string
+   * @param tag - one tag or several. More than 100,000 remove all values instead
    * @throws InvalidParametersError unless each tag is a well-formed, non-empty string
-   * @throws NotStartedError when the cache is not running
+   * @throws otherwise as {@link Group.remove}
    * @see docs/coherence.md
    * @example
    * await db.updateUser('42', changes) // the database first
@@ -645,12 +614,10 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    */
   removeByTag (tag: string | readonly string[], options?: SignalOptions): Promise<void>
   /**
-   * Runs a function that changes the database, and then removes tags. It resolves to the function's result. Put the
-   * whole transaction inside it.
+   * Runs a function that changes the database, and then removes tags. The call resolves to the function's result. Put
+   * the whole transaction inside `fn`.
    *
-   * - Inside, on a miss, `getOrSet`, claims, and memoized functions that use `this` or have tags, `key` or
-   *   `context: 'caller'` run for the caller alone, and store nothing. `context: 'none'` exempts `getOrSet`, and a
-   *   memoized function without tags.
+   * - Inside, a cached function that may see the transaction runs for the writer alone, and stores nothing.
    * - Removals inside, including those of nested calls of `cache.write`, are repeated before the call resolves.
    * - If `fn` throws, the values that it has set are removed.
    * - A call is inside if it has the async context of `fn`, so wrap a task for a shared queue or pool in
@@ -660,7 +627,7 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    * @throws OverloadedError, without calling `fn`, if too many calls are in progress
    * @throws what `fn` throws
    * @throws otherwise as {@link removeByTag}
-   * @see docs/tenants-and-transactions.md
+   * @see docs/tenants-and-transactions.md#is-this-call-cached
    * @example
    * await cache.write(() => db.updateUser(id, changes), { tags: [`user:${id}`] })
    */
@@ -673,11 +640,11 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    */
   clear (options?: SignalOptions): Promise<void>
   /**
-   * Connects to a member without discovery. With gossip, that merges the two clusters. With manual membership, it
-   * changes only this member's list.
+   * Connects to a member without discovery. With gossip, the two clusters merge. With manual membership, only this
+   * member's list changes.
    *
    * @throws PeerUnreachableError when the peer cannot be reached, or is not a member of this cluster
-   * @throws HandshakeRefusedError when it has another secret, or `allow` does not list it
+   * @throws HandshakeRefusedError when the peer has another secret, or `allow` does not list it
    * @throws InvalidParametersError when `peer` is neither `host:port` nor a multiaddr, or is this member's own address
    * @throws NotStartedError when the cache is not running
    * @example
@@ -685,8 +652,8 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    */
   addPeer (peer: string | Multiaddr, options?: SignalOptions): Promise<void>
   /**
-   * Excludes a peer from this member's list until `addPeer` or `setPeers` names it again. That holds whatever discovery
-   * finds, and also for a peer that is not a member yet. An address of no known peer is ignored.
+   * Excludes a peer from this member's list until `addPeer` or `setPeers` names it again, whatever discovery finds. The
+   * peer need not be a member yet. An address of no known peer is ignored.
    *
    * @throws InvalidParametersError when `peer` is neither an address nor a peer id
    * @example
@@ -694,8 +661,8 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    */
   removePeer (peer: string | PeerId | Multiaddr): Promise<void>
   /**
-   * Keeps only this member and the listed ones. It connects to the new ones, and removes those that are not listed.
-   * With manual membership, keys move once, when every dial has succeeded or failed.
+   * Connects to the listed peers, and removes all others. With manual membership, keys move once, when every dial has
+   * succeeded or failed.
    *
    * @throws AggregateError for the peers that could not be added; the other changes still apply
    * @example
@@ -703,23 +670,22 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    */
   setPeers (peers: Iterable<string | Multiaddr>): Promise<void>
   /**
-   * Waits until this member has found the others. Call it before your server accepts requests: until a process has
-   * joined, it loads values that the cluster has, and its writes wait. With `{ allowAlone: true }`:
+   * Waits until this member has found the others. Call `ready` before your server accepts requests. With
+   * `{ allowAlone: true }`:
    *
-   * - If other members can be reached, it waits until this process has connected to each, and up to two seconds for the
-   *   values of its keys. A frozen member delays it by two seconds. If all of them have just started too, it takes
+   * - If other members can be reached, the call waits until this process has connected to each, and up to two seconds
+   *   for the values of its keys. A frozen member adds two seconds. If all members have just started, the call takes
    *   about a second.
-   * - If none can be reached, it resolves after about a second. If packets are dropped, it takes five seconds for every
-   *   16 addresses. The process then runs alone, so use the alert `GroupcacheMembersDisagree` of
+   * - If none can be reached, the call resolves after about a second, or after five seconds for every 16 addresses that
+   *   drop packets. The process then runs alone, so use the alert `GroupcacheMembersDisagree` of
    *   docs/operating.md#metrics.
-   * - If the other members refuse this process, for example because of a wrong `secret`, it rejects. But two processes
-   *   with the same wrong secret form their own cluster.
    *
-   * Without `allowAlone`, a refusal is only a warning, and it waits until there are enough members or `signal` aborts.
+   * Without `allowAlone`, the call waits until there are enough members, and a refusal is only a warning.
    *
-   * @throws HandshakeRefusedError with `allowAlone`, when this member is alone because the others refuse it
+   * @throws HandshakeRefusedError with `allowAlone`, when this member is alone because the others refuse it, as they do
+   * for a wrong `secret`
    * @throws NameTakenError while an older process that is still running has this member's `name`
-   * @throws the signal's reason when it aborts first: AbortError, TimeoutError, or what it was given
+   * @throws the reason of `signal` when it aborts first
    * @throws NotStartedError when the cache is not running, or stops meanwhile
    * @example
    * await cache.ready({ allowAlone: true })
@@ -744,19 +710,17 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    */
   stats (): GroupcacheStats
   /**
-   * Starts the member again after `stop()`. `createGroupcache` returns a cache that is running, and then this call does
-   * nothing.
+   * Starts the member again after `stop()`. On a running cache, the call does nothing.
    *
-   * @throws ListenError when it cannot listen
+   * @throws ListenError when the member cannot listen
    * @example
    * await cache.stop()
    * await cache.start()
    */
   start (): Promise<void>
   /**
-   * Leaves the cluster gracefully. It hands over this member's values, unless that was done already, and waits for up
-   * to 10 seconds for the writes in progress. Then it leaves, rejects pending calls and closes everything.
-   * {@link stopOnSignals} calls it when the process is told to end.
+   * Leaves the cluster gracefully. The member hands over its values, waits for up to 10 seconds for the writes in
+   * progress, rejects pending calls and closes everything. {@link stopOnSignals} calls this method.
    *
    * @see docs/deploying.md#graceful-shutdown
    * @example
@@ -782,9 +746,8 @@ export interface StandaloneGroupcache extends Groupcache {
    */
   readonly libp2p: Libp2p
   /**
-   * Hands this member's values to the others, as `stop()` does first. The option `handOver` limits it. Gets are
-   * answered until `stop()`, so this can run while a web server still answers its last requests; {@link stopOnSignals}
-   * does both.
+   * Hands this member's values to the others, as `stop()` does first. Gets are answered until `stop()`, so the
+   * hand-over can run while a web server answers its last requests.
    *
    * @example
    * import { endServer } from 'groupcache'
@@ -809,7 +772,7 @@ export interface StandaloneGroupcache extends Groupcache {
   ref (): this
 }
 
-/** What a discovery method of your own may use. It gets this when the member starts. */
+/** What a discovery method of your own receives when the member starts. */
 export interface DiscoveryContext {
   /** The name of the cluster. */
   readonly cluster: string
@@ -824,8 +787,8 @@ export interface DiscoveryContext {
   /** Connects and makes the peer a member. Rejects as `addPeer` does; resolves at once for a member. */
   connect (peer: string | Multiaddr, options?: SignalOptions): Promise<PeerId>
   /**
-   * Takes a promise that settles when the method has its list of peers, and returns it. `ready({ allowAlone: true })`
-   * waits for that promise, and for the dials that `connect` and `replace` begin.
+   * Takes and returns a promise that settles when the method has its list of peers. `ready({ allowAlone: true })` waits
+   * for that promise, and for the dials that `connect` and `replace` begin.
    *
    * @returns the promise
    */
@@ -837,21 +800,19 @@ export interface DiscoveryContext {
   connected (peer: PeerId): boolean
   /**
    * Reports the method's complete list of peers, which may include this member. With manual membership, the peers
-   * become the lists of all methods together, plus the peers that they added by `connect`. Otherwise each call dials,
-   * in the background, the listed peers that are not members yet; addresses that do not answer are dialled less and
-   * less often.
+   * become the lists of all methods together, plus the peers that they added by `connect`. Otherwise, listed peers that
+   * are not members yet are dialled in the background, with a back-off.
    *
-   * A faulty list is logged, and causes no peer to be dropped: one that is empty, has an item that is not an address,
-   * or has more than 1,000 items. Addresses that do not answer are logged, too.
+   * A list that is empty, has an invalid address or has more than 1,000 items is logged, and drops no peer.
    *
-   * @throws TypeError if it is not iterable
+   * @throws TypeError if `peers` is not iterable
    */
   replace (peers: Iterable<string | Multiaddr>): Promise<void>
 }
 
 /**
- * A running discovery method. If it throws or rejects when it is created, started or stopped, the member logs that and
- * continues without it. The member waits at most a second for `start` or `stop`.
+ * A running discovery method. If creating, starting or stopping it fails, the member logs the error and continues
+ * without the method. The member waits at most a second for `start` or `stop`.
  */
 export interface DiscoverySource {
   start (): void | Promise<void>

@@ -40,10 +40,10 @@ export interface MemoizeOptions<Args extends unknown[], V>
   key?: ((...args: Args) => string | readonly unknown[]) | undefined
   /**
    * How long a result stays fresh: the same for all results, or computed from each result and its arguments. A fixed
-   * value works like {@link GroupOptions.ttl} of a group, including 0, `Infinity` and `null`.
+   * value works like {@link GroupOptions.ttl} of a group.
    *
-   * If a function returns 0 or less, the result is not cached. If it returns `Infinity`, the result never expires. If
-   * it returns `null` or `undefined`, the call fails.
+   * If a function returns 0 or less, the result is not cached. With `Infinity` the result never expires, and with
+   * `null` or `undefined` the call fails.
    *
    * @default '1h'
    * @example
@@ -72,15 +72,15 @@ export interface MemoizeOptions<Args extends unknown[], V>
   /**
    * What the function needs of its caller's request.
    *
-   * - `'none'`: nothing but its {@link scope}. Neither the async context, `this` nor an argument holds a connection or
-   *   transaction that it uses. It runs outside the context, reloads in the background, and its late result is kept.
-   * - `'caller'`: it runs in the context of the call that misses, so `scope` or `key` must cover whatever the result
-   *   takes from there. It runs only while that call waits, also to reload a stale value.
+   * - `'none'`: nothing but its {@link scope}. The function uses no connection or transaction from the async context,
+   *   `this` or an argument. It runs outside the context, and also when its caller no longer waits.
+   * - `'caller'`: the function runs in the context of the call that misses, so `scope` or `key` must cover whatever the
+   *   result takes from there. It runs only while that call waits, also to reload a stale value.
    *
    * Either value, like `key`, lets calls on different objects share a result that was made from `this`.
    *
-   * @default it runs outside the context. A call inside an async context of the application runs there, uncached,
-   * unless there is a `scope`, or the cache has `context`
+   * @default the function runs outside the context. A call inside an async context of the application runs there,
+   * uncached, unless there is a `scope`, or the cache has `context`
    * @see docs/tenants-and-transactions.md
    * @example
    * cache.memoize('user', (id: string) => db.findUser(id), { context: 'none' })
@@ -125,8 +125,8 @@ export interface Memoized<Args extends unknown[], V> {
    */
   (...args: Args): Promise<V>
   /**
-   * Removes the result for these arguments from every member, as {@link Group.remove} does. That includes the results
-   * of their other spellings, such as `'7'` for `7`, or another order of properties, and those of all scopes.
+   * Removes the result for these arguments from every member, as {@link Group.remove} does. The removal reaches all
+   * scopes, and all spellings of the arguments, such as `'7'` for `7`.
    * @throws as {@link Group.remove}
    * @example
    * await quote.remove(7, 3, 'USD')

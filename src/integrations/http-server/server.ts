@@ -12,9 +12,9 @@ import type { Group } from '../../base/types/group.ts'
 
 /** What {@link createHttpServer} returns. */
 export interface HttpServer {
-  /** The URL at which it listens, such as `http://127.0.0.1:4580`. */
+  /** The server's URL, such as `http://127.0.0.1:4580`. */
   readonly url: string
-  /** The port on which it listens, also if the option `port` was 0. */
+  /** The server's port, also if the option `port` was 0. */
   readonly port: number
   /** The groups that this server created. Their values are encoded responses: read them over HTTP. */
   readonly groups: ReadonlyMap<string, Group<Uint8Array>>
@@ -37,17 +37,16 @@ const POLL_INTERVAL = 20
 const MAX_HEADER_BYTES = 256 * 1024
 
 /**
- * Starts the HTTP server of a member. Its groups are created on the member, so the member must not have groups of these
- * names yet.
+ * Starts the HTTP server of a member. The server creates each group for which `groups` has options.
  *
  * @throws InvalidParametersError when an option is wrong, or `host` is not loopback and there is no token
  * @throws DuplicateGroupError when the member has a group of one of the names
- * @throws Node's error when it cannot listen
+ * @throws Node's error when the server cannot listen
  * @see docs/http-server.md
  * @example
  * import { createHttpServer } from 'groupcache/http'
  *
- * const http = await createHttpServer({ cache, groups: { users, pages: { origin: 'http://127.0.0.1:8000/{+key}' } } })
+ * const http = await createHttpServer({ cache, groups: { users } })
  */
 export async function createHttpServer (options: HttpServerOptions): Promise<HttpServer> {
   const settings = serverSettings(options)

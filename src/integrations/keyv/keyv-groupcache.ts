@@ -108,7 +108,7 @@ export class KeyvGroupcache extends EventEmitter {
   #isWarned = false
 
   /**
-   * @throws InvalidParametersError for a wrong option
+   * @throws InvalidParametersError when an option is wrong
    * @throws DuplicateGroupError when the application has a group of this name
    * @see docs/with-your-framework.md#keyv-and-cache-manager
    * @example

@@ -15,14 +15,14 @@ type AsyncMethod = (...args: any[]) => PromiseLike<any>
 export interface CachedOptions<M extends AsyncMethod = AsyncMethod>
   extends MemoizeOptions<Parameters<M>, Awaited<ReturnType<M>>> {
   /**
-   * The name of the group. Set a new one when the shape of the result changes.
+   * The name of the group.
    * @default the names of the provider and the method, such as `ProductsService.findOne`
    * @example
    * ```ts
    * import { Cached } from 'groupcache/nestjs'
    *
    * class UsersService {
-   *   @Cached({ name: 'users-v2' })
+   *   @Cached({ name: 'users' })
    *   findOne (id: string) { return db.findUser(id) }
    * }
    * ```

@@ -34,7 +34,7 @@ export function currentSite (): Site | BuildSite | undefined {
 
 /**
  * Makes this Next.js process a member. Call it in `register()` of `instrumentation.js`; later calls return the same
- * member. On SIGTERM or SIGINT, it hands over its values, and stops when Next.js has finished its requests.
+ * member. On SIGTERM or SIGINT, the member hands over its values, and stops when Next.js has finished its requests.
  *
  * @param options - as for `createGroupcache`; `maxBytes` limits the pages and all other entries of Next.js, by default
  * to 64 MiB. Absent options come from {@link optionsFromEnv}

@@ -202,8 +202,7 @@ export class TestCluster implements AsyncDisposable {
 
   /**
    * Resolves when the live members of each side see exactly one another, are connected, and have nothing to hand over.
-   * It does not wait for a value that its new owner has failed to take in three tries: that value may have been removed
-   * meanwhile.
+   * A value that its new owner has failed to take three times is not waited for, because it may have been removed.
    *
    * @throws TimeoutError that says what it was waiting for
    * @throws the signal's reason when it aborts
@@ -316,9 +315,9 @@ export class TestCluster implements AsyncDisposable {
 }
 
 /**
- * Starts a cluster of `n` members in this process, and resolves when they have all seen each other. They are real
- * members on the real stack; only the network is in memory: no ports, no multicast. A cluster can have up to 32
- * members, including those that are added later or have ended.
+ * Starts a cluster of `n` members in this process, and resolves when they have all seen each other. The members are
+ * real, but their network is in memory, without ports or multicast. A cluster can have up to 32 members, including
+ * those that are added later or have ended.
  *
  * @throws InvalidParametersError when an option is wrong
  * @see docs/testing.md

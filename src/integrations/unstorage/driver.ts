@@ -36,11 +36,11 @@ interface OpenStorage { readonly cache: Groupcache, readonly items: Items, reado
  * Creates a driver for unstorage 1 and 2. This is also the default export.
  *
  * Without the option `cache`, the first call starts a member with the options of {@link optionsFromEnv}, and waits
- * until it has joined. If that fails, the call rejects, and the next one tries again. `dispose()` hands over the values
- * and stops the member. So do SIGTERM and SIGINT; if the application listens for them, only the hand-over begins. The
- * driver's `getInstance()` resolves with the cache.
+ * until it has joined. If the start fails, the call rejects, and the next one tries again. `dispose()` hands over the
+ * values and stops the member. So do SIGTERM and SIGINT; if the application listens for them, only the hand-over
+ * begins. The driver's `getInstance()` resolves with the cache.
  *
- * @throws InvalidParametersError for a wrong option
+ * @throws InvalidParametersError when an option is wrong
  * @see docs/nuxt.md#unstorage-without-nitro
  * @example
  * import groupcacheDriver from 'groupcache/unstorage'

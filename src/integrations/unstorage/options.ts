@@ -62,8 +62,8 @@ export interface UnstorageOptions {
    */
   base?: string | undefined
   /**
-   * The lifetime of a value that is set without a `ttl`, in seconds or as a `Temporal.Duration`. Here and there, 0
-   * means no expiry.
+   * The lifetime of a value that is set without a `ttl`, in seconds or as a `Temporal.Duration`. 0 means no expiry,
+   * also as the `ttl` of one value.
    *
    * @default 0
    * @example

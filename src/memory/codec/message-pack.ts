@@ -16,9 +16,8 @@ const FIRST_BUFFER = 8 * 1024
 const MAX_KEPT_BUFFER = 64 * 1024
 
 /**
- * The default codec, which stores built-in data as MessagePack: plain objects and arrays, BigInts, Dates, Temporal
- * values, Maps, Sets, built-in errors, regular expressions, typed arrays, Buffers, URLs and circular references. In a
- * group it also stores the instances of the listed `classes`. It refuses anything else, and says where that is.
+ * The default codec, which stores built-in data as MessagePack, and in a group also the instances of the listed
+ * `classes`. The codec refuses anything else, and names the part of the value.
  *
  * @privateRemarks msgpackr's references are off: a few hostile bytes could make a value that takes ages to walk.
  * @see docs/values.md
