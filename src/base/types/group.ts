@@ -218,7 +218,7 @@ export type StaleFor<V, Time extends Duration = number> = (value: V) => Time
 /** The second argument of {@link Groupcache.group}. */
 export interface GroupOptions<V> {
   /**
-   * The loader, which produces the value of a key. It runs at the key's owner, once for the whole cluster. `null` and
+   * The loader, which produces the value of a key at the key's owner, once for the whole cluster. `null` and
    * `undefined` are cached like any other value, but the codec `json()` accepts only `null`.
    *
    * A group with neither `load` nor `loadMany` holds only the values that were set; a get of any other key returns
@@ -311,9 +311,9 @@ export interface GroupOptions<V> {
    */
   ttl?: Duration | undefined
   /**
-   * For this long after its ttl, gets return the stale value while one reload runs in the background. If the reload is
-   * a function that may use its caller's request, as that of `getOrSet` does by default, one caller in each process
-   * waits for it, for up to `loadTimeout`.
+   * For this long after its ttl, gets return the stale value while one reload runs in the background. If a function may
+   * use its caller's request, as that of `getOrSet` does by default, one caller in each process waits for the reload,
+   * for up to `loadTimeout`.
    *
    * @default 0
    * @see docs/freshness.md#serving-a-stale-value-while-it-reloads
@@ -331,7 +331,7 @@ export interface GroupOptions<V> {
   staleIfError?: Duration | StaleFor<V, Duration> | undefined
   /**
    * How long the error of a failed load is cached. Gets and `getOrSet` then fail at once with the same error. Removing
-   * the key or any tag discards the error, but a tag does not while the database seems to be down. A client-only member
+   * the key discards the error. So does removing any tag, unless the database seems to be down. A client-only member
    * whose groups all have `hot: false` caches no errors.
    *
    * @default 0
@@ -549,8 +549,8 @@ export interface SetOptions extends SignalOptions {
 /** The options of {@link Group.touch}. */
 export interface TouchOptions extends SignalOptions {
   /**
-   * How long the value stays fresh from now on. A negative number removes the key. A lifetime that would get shorter by
-   * less than 1 % of `ttl`, and less than a second, stays as it is.
+   * How long the value stays fresh from now on, exactly. A negative number removes the key. A lifetime that would get
+   * shorter by less than 1 % of `ttl`, and less than a second, stays as it is.
    *
    * @default the group's `ttl`
    * @example

@@ -12,6 +12,7 @@ import type { CachedMethod, Method } from './metadata.ts'
 
 type AsyncMethod = (...args: any[]) => PromiseLike<any>
 
+/** The options of a memoized function, and the name of its group. */
 export interface CachedOptions<M extends AsyncMethod = AsyncMethod>
   extends MemoizeOptions<Parameters<M>, Awaited<ReturnType<M>>> {
   /**

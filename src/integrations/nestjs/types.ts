@@ -5,6 +5,7 @@
 import type { Duration, Groupcache, GroupcacheOptions, MemoizeOptions } from '../../index.ts'
 import type { HttpServerOptions } from '../http-server/index.ts'
 
+/** The options of {@link createGroupcache}, and those of the module. */
 export interface GroupcacheModuleOptions extends GroupcacheOptions {
   /**
    * What the application waits for before it listens; see {@link Groupcache.ready}.

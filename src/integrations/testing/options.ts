@@ -58,6 +58,7 @@ export interface TestClusterOptions extends Omit<
   setup?: ((node: StandaloneGroupcache, index: number) => void) | undefined
 }
 
+/** The options of {@link TestCluster.add}. */
 export interface AddOptions extends TestMemberOptions {
   /**
    * During a partition: the side that the new member joins, as an index into the sides given to `partition`.
@@ -69,6 +70,7 @@ export interface AddOptions extends TestMemberOptions {
   side?: number | undefined
 }
 
+/** The options of {@link TestCluster.settled}. */
 export interface SettledOptions extends SignalOptions {
   /**
    * How long to wait for the cluster to settle.
