@@ -176,9 +176,12 @@ export function render (page, targetOf) {
     ]
   }
 
-  /** Links to the members that are described with another type. */
-  const inheritedOf = members =>
-    members.length > 0 && `It also has ${members.map(member => link(targetOf(member))).join(', ')}.`
+  /** Links to the members that are described with another type, or to that type if they are many. */
+  function inheritedOf ({ extendedTypes: [base] = [] }, members) {
+    const whole = members.length > MAX_UNLISTED && base?.reflection && targetOf(base.reflection)
+    if (whole) return `It extends ${link(whole)}.`
+    return members.length > 0 && `It also has ${members.map(member => link(targetOf(member))).join(', ')}.`
+  }
 
   function renderType ({ declaration, anchor, comments, members }) {
     const name = declaration.name + typeParametersOf(declaration)
@@ -191,7 +194,7 @@ export function render (page, targetOf) {
       declaration.type !== undefined && fenced('typescript', `type ${name} = ${typeOf(declaration)}`),
       descriptionOf(comments),
       bulleted(items),
-      inheritedOf(members.filter(member => !own.includes(member))),
+      inheritedOf(declaration, members.filter(member => !own.includes(member))),
       examplesOf(comments),
       seeAlso(comments, members.flatMap(typesIn).filter(type => type !== declaration))
     ]
@@ -221,7 +224,7 @@ export function render (page, targetOf) {
       `**Type:** \`${declaration.name}${typeParametersOf(declaration)}\``,
       descriptionOf(comments),
       seeAlso(comments, []),
-      inheritedOf(members.filter(member => !entries.has(member))),
+      inheritedOf(declaration, members.filter(member => !entries.has(member))),
       overviewOf([...common, ...rare]),
       renderEntries(common, kind, isRare ? '####' : '###')
     ]
@@ -241,6 +244,8 @@ export function render (page, targetOf) {
   }
 
   const common = page.sections.filter(({ isRare }) => !isRare)
+  // in the order of the page, so that a type is linked where it first appears
+  const everyday = common.map(renderSection)
   const rare = page.sections.flatMap(renderRare)
   const contents = common.map(({ heading, anchor }) => `[${heading}](#${anchor})`)
   if (rare.length > 0) contents.push('[Rarely needed](#rarely-needed)')
@@ -249,7 +254,7 @@ export function render (page, targetOf) {
     `# ${page.title}`,
     'Part of the [reference](README.md).',
     contents.length > MAX_UNLISTED && `On this page: ${contents.join(', ')}.`,
-    common.map(renderSection),
+    everyday,
     rare.length > 0 && ['## Rarely needed', rare]
   ) + '\n'
 }

@@ -30,7 +30,7 @@ export interface Stoppable {
 /**
  * Stops a cache gracefully when this process gets a signal. The cache hands over its values, waits for the server's
  * requests, for `drain` and for its own writes, and leaves the cluster. Then the process ends by that signal, unless
- * the application listens for the signal too.
+ * the application listens for the signal too. Another Ctrl-C, a second or more later, ends the process at once.
  *
  * If PM2 has `shutdown_with_message`, as it needs on Windows, its message `shutdown` counts as a signal. The process
  * then exits, after `timeout` at the latest if others listen for messages.

@@ -76,7 +76,8 @@ export interface LoadContext<V = unknown> {
    * Aborts when `loadTimeout` has passed, when the last caller in the cluster aborts, and when this member stops. A
    * caller's timeout does not abort the signal.
    *
-   * If a loader never reads `signal`, its result is cached even after its callers have aborted.
+   * An aborted loader counts towards `maxConcurrentLoads` until it returns or times out. If a loader never reads
+   * `signal`, its result is cached even after its callers have aborted.
    *
    * @example
    * cache.group('users', { load: (id, { signal }) => db.findUser(id, { signal }) })
@@ -387,8 +388,9 @@ export interface GroupOptions<V> {
    */
   clone?: boolean | 'top' | undefined
   /**
-   * The most loads of this group that run at a time in each process. A call of `loadMany` counts as one. Further loads
-   * wait in a bounded queue, and gets beyond its limits fail with an OverloadedError.
+   * The most loads of this group that run at a time in each process. A call of `loadMany` counts as one. Up to 16,384
+   * more wait, for at most 30 seconds, or for half a second in a lasting overload. Further gets fail with an
+   * OverloadedError.
    *
    * - A load also counts while it waits for another key. Its nested loads in this group can run in its slot.
    * - In a group with `loadMany`, `getOrSet` may run as many functions again.
@@ -412,7 +414,8 @@ export interface GroupOptions<V> {
   loadTimeout?: Duration | undefined
   /**
    * How long a get waits for an owner that shows no sign of life. The get then also asks for the replica, or has the
-   * value loaded elsewhere, and the first value wins. With `false`, gets wait until the owner is declared dead.
+   * value loaded elsewhere, and the first value wins. A slow load is not hedged. With `false`, gets wait until the
+   * owner is declared dead.
    *
    * If no member has a loader, a get without a replica waits for the owner by default, and ends with a miss if you set
    * this option.
@@ -536,8 +539,8 @@ export interface SetOptions extends SignalOptions {
    * What `set` waits for.
    *
    * - `'all'`: until no member answers a later get with the old value.
-   * - `'owner'`: until the owner, and any replica, has the new value. Another member may answer with its old copy for a
-   *   moment, or for up to 5 seconds if it is cut off.
+   * - `'owner'`: until the owner, and any replica, has the new value. Other members, but never this one, may answer
+   *   with their old copies for a moment, or for up to 5 seconds if they are cut off.
    *
    * @default 'all'
    * @example
@@ -680,7 +683,8 @@ export interface Group<V, Absent = never> {
   ): Promise<T>
   /**
    * Returns the value of a key, or makes it with the caller's own function. On a miss, one caller in the cluster runs
-   * its `load`, and the others wait for the value. The method is meant for groups without a loader.
+   * its `load`, and the others wait for the value. If the load fails, each process tries the `load` of one more caller.
+   * The method is meant for groups without a loader.
    *
    * By default, `load` runs in its caller's async context, so wrap transactions in `cache.write`.
    *
@@ -766,7 +770,8 @@ export interface Group<V, Absent = never> {
    * Gives the value of a key a new lifetime, and resolves to whether there was a value. A removed, stale or expired
    * value never comes back.
    *
-   * The result is also false if the owner has not answered within `maxWriteWait`.
+   * A longer lifetime involves only the owner and the replica, and a shorter one costs as much as a set. The result is
+   * also false if the owner has not answered within `maxWriteWait`.
    *
    * @throws as {@link set}
    * @see docs/freshness.md#extending-a-lifetime

@@ -39,7 +39,7 @@ export interface GroupcacheComponents {
   metrics?: Metrics | undefined
 }
 
-/** Limits for the requests between members. */
+/** The fields of {@link GroupcacheOptions.rpc}. */
 export interface RpcInit {
   /**
    * How long another member may send nothing at all before a request to it fails, at least 10 ms. A slow load does not
@@ -96,7 +96,7 @@ export interface Timing {
    */
   indirectProbes: number
   /**
-   * The time between two attempts to reconnect to a dead member, which is what heals a partition.
+   * The time between two attempts to reconnect to a dead member, which heal a partition.
    * @default 1_000; 500 with `local`, 3,000 with `wan`
    * @example
    * await createGroupcache({ membership: { redialInterval: '5s' } })
@@ -427,10 +427,7 @@ export interface GroupcacheInit {
   log?: GroupcacheLog | false | undefined
 }
 
-/**
- * The logger methods that the cache calls. A logger that also has `child(fields)`, as pino and winston do, gets the
- * fields of each line.
- */
+/** The logger methods that the cache calls. A logger with `child(fields)` also gets the fields of each line. */
 export interface GroupcacheLog {
   info (message: string): void
   warn (message: string): void
@@ -502,7 +499,7 @@ export interface GroupcacheOptions extends GroupcacheInit {
   secret?: Secret | readonly Secret[]
   /**
    * The peer ids that may connect and be members. With `[]`, none may. Give each member a permanent `privateKey`, and
-   * all members the same list.
+   * all members the same list. With `secret`, a peer needs both.
    *
    * @default all peers
    * @see docs/security.md#the-allow-list
@@ -683,7 +680,7 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    * Without `allowAlone`, the call waits until there are enough members, and a refusal is only a warning.
    *
    * @throws HandshakeRefusedError with `allowAlone`, when this member is alone because the others refuse it, as they do
-   * for a wrong `secret`
+   * for a wrong `secret`. But two processes with the same wrong secret form their own cluster
    * @throws NameTakenError while an older process that is still running has this member's `name`
    * @throws the reason of `signal` when it aborts first
    * @throws NotStartedError when the cache is not running, or stops meanwhile

@@ -126,7 +126,7 @@ export interface Memoized<Args extends unknown[], V> {
   (...args: Args): Promise<V>
   /**
    * Removes the result for these arguments from every member, as {@link Group.remove} does. The removal reaches all
-   * scopes, and all spellings of the arguments, such as `'7'` for `7`.
+   * scopes, and all spellings of the arguments, such as `'7'` for `7`, or another order of properties.
    * @throws as {@link Group.remove}
    * @example
    * await quote.remove(7, 3, 'USD')
