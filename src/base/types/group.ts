@@ -392,7 +392,8 @@ export interface GroupOptions<V> {
    * more wait, for at most 30 seconds, or for half a second in a lasting overload. Further gets fail with an
    * OverloadedError.
    *
-   * - A load also counts while it waits for another key. Its nested loads in this group can run in its slot.
+   * - A load also counts while it waits for another key. At the limit, its nested loads in this group run in its slot,
+   *   one at a time.
    * - In a group with `loadMany`, `getOrSet` may run as many functions again.
    * - Calls that bypass the cache, such as those inside `cache.write`, are not limited.
    *
@@ -447,11 +448,11 @@ export interface GroupOptions<V> {
    */
   copies?: 1 | 2 | undefined
   /**
-   * Makes a value depend on the cached values that its loader, function or closure reads. A write of one of them then
-   * reaches both, the value inherits their tags, and their lifetimes limit its own.
+   * Makes a value depend on the cached values that its loader, function or closure reads. The value inherits their
+   * tags, ends with a write of any of them, and is limited by their lifetimes.
    *
    * With an explicit `true`, a value that is built from a failed read is cached for only a second, as that of a
-   * memoized function is. `false` turns all of this off.
+   * memoized function is. `false` turns the dependencies off.
    *
    * @default on
    * @see docs/tags.md#inherited-tags
@@ -460,8 +461,8 @@ export interface GroupOptions<V> {
    */
   inheritTags?: boolean | undefined
   /**
-   * With `false`, a result that reads this group gets nothing from it: it does not end with the keys, tags or lifetimes
-   * of its values. That suits tokens, quotas and flags, which a function needs for its work, but does not show.
+   * With `false`, a result that reads this group does not end with the keys, tags or lifetimes of the group's values.
+   * Use `false` for tokens, quotas and flags, which a function needs but does not show.
    *
    * @default true, unless another member has set `false`
    * @see docs/tags.md#values-that-pass-nothing-on
@@ -471,7 +472,7 @@ export interface GroupOptions<V> {
   passOn?: boolean | undefined
   /**
    * Names the code that makes the group's values. A result is used only by processes with the same version, and
-   * versions are cached side by side. A removal reaches all of them. What `set` or a claim stores has no version.
+   * versions are cached side by side. A removal reaches all versions. What `set` or a claim stores has no version.
    *
    * @default the cache's `release`; else, for a memoized function, a digest of its source; else none
    * @see docs/deploying.md#when-the-code-changes
@@ -519,7 +520,7 @@ export interface GetOptions extends SignalOptions {
 export interface SetOptions extends SignalOptions {
   /**
    * How long the value stays fresh, exactly. With 0, the value is stale at once, and with `Infinity` it never expires.
-   * A negative number removes the key.
+   * A negative number removes the key, and `null` is refused.
    *
    * @default the group's `ttl`
    * @example
@@ -566,7 +567,7 @@ export interface TouchOptions extends SignalOptions {
 export interface GetOrSetOptions extends GetOptions {
   /**
    * How long the new value stays fresh, unless `load` calls `setTtl`. With 0, the value is returned but not cached.
-   * With `Infinity`, it never expires.
+   * With `Infinity`, it never expires. With `null`, a miss rejects.
    *
    * @default the group's `ttl`
    * @example
@@ -730,8 +731,8 @@ export interface Group<V, Absent = never> {
    */
   has (key: string): Promise<boolean>
   /**
-   * Lists the keys of all fresh values in the cluster. Only a key that is stored meanwhile may be missing. Beyond the
-   * first 100,000 keys, one may appear more than once if members join or leave.
+   * Lists the keys of all fresh values in the cluster. The list is complete, except for keys that are stored meanwhile,
+   * or the iteration rejects. Beyond the first 100,000 keys, one may appear more than once if members join or leave.
    *
    * To purge values, remove a tag instead.
    *

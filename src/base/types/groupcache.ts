@@ -269,9 +269,9 @@ export interface GroupcacheInit {
    */
   zone?: string | undefined
   /**
-   * Names the deployed code, such as its commit. It is the {@link GroupOptions.version} of every group that has none,
-   * so a result is used only by the release that made it. Each deploy then loads all results again. Values that were
-   * stored with `set` stay. With `false`, only a change of a memoized function's own source gives it a new version.
+   * Names the deployed code, such as its commit. The release is the default {@link GroupOptions.version}, so a new
+   * release loads all results again, while values that were `set` stay. With `false`, only a change of a memoized
+   * function's own source gives the function a new version.
    *
    * @default the environment variable `GROUPCACHE_RELEASE`, else a digest of the application's scripts, `package.json`
    * and lock file
