@@ -28,6 +28,11 @@ export const DOUBTS = {
     advice: 'when its caller changes the value of the scope before the function has ended. Enter a new async context ' +
       'for each value'
   },
+  innerScope: {
+    reason: 'scope',
+    advice: 'when it calls a function with a scope, because the value of its scope is not part of the outer key. Give ' +
+      'both functions the same `scope`'
+  },
   key: {
     reason: 'key',
     advice: 'when its `key` differs where the function would run. If `key` reads the async context, set `scope`, or ' +

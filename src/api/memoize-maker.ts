@@ -151,8 +151,18 @@ export class CallMakers<V> {
     }
   }
 
+  /** What a run does when it calls a function whose scope its key lacks. It counts as one uncached call. */
+  #onInnerScope (unshare: () => void): () => void {
+    let isCounted = false
+    return () => {
+      if (!isCounted) this.#parts.group.uncached.countCall(DOUBTS.innerScope)
+      isCounted = true
+      unshare()
+    }
+  }
+
   #makerOf (call: MemoizedCall, snapshot: ArgumentSnapshot): Maker<V> {
-    const { name, keys, errors, context: declared, scope, scopeToEnter } = this.definition
+    const { name, keys, errors, context: declared, scope, isForAllScopes } = this.definition
     const signals = new CallSignals(snapshot)
     const keepsContext = declared === 'caller'
     const runHere = (args: unknown[], context: LoadContext<V>, unshare: () => void): Promise<V> => {
@@ -171,8 +181,11 @@ export class CallMakers<V> {
         }
         return runHere(args, context, unshare)
       }
-      if (!keepsContext || scopeToEnter !== undefined) return this.#enterScope(call, guardScopes(run, scope))
-      return scope === undefined ? run() : this.#runInCallersScope(call, scope, run, unshare)
+      const guarded = guardScopes(run, {
+        scope, keepsContext, unshare: keepsContext && !isForAllScopes ? this.#onInnerScope(unshare) : undefined
+      })
+      if (!keepsContext || scope === undefined) return this.#enterScope(call, guarded)
+      return this.#runInCallersScope(call, scope, guarded, unshare)
     }
     const through = keepsContext ? 'the async context' : this.#requestIn(call, snapshot, signals)
     return {

@@ -30,6 +30,8 @@ export interface Definition<V> {
   readonly scope: MemoizeScope | undefined
   /** The scope whose `run` the function runs in, unless the result is for its caller alone. */
   readonly scopeToEnter: MemoizeScope | undefined
+  /** The function has `scope: false`. */
+  readonly isForAllScopes: boolean
   readonly mentionsThis: boolean
 }
 

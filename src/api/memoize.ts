@@ -58,6 +58,7 @@ export function memoize<V> (
     scope,
     // in its caller's context, a function is in its own scope already, and a shared one has to leave the cache's
     scopeToEnter: context !== 'caller' ? scope : (ownScope === false && ofCache.scope) || undefined,
+    isForAllScopes: ownScope === false,
     mentionsThis: mayUseThis
   }
   const encoder = new KeyEncoder(name)

@@ -4,24 +4,39 @@
 // 3. The page, with those rows, goes to every tenant.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { OwnStorage } from '../util/async-stores.ts'
-import { outside } from '../util/outside.ts'
+import { isDeepStrictEqual } from 'node:util'
+import { OwnStorage, listStores } from '../util/async-stores.ts'
+import { outside, thisContext, type Enter } from '../util/outside.ts'
 import { show } from './errors.ts'
 import { refuse } from './validation.ts'
 import type { MemoizeScope } from './types/memoize.ts'
 
-/** A run of a loader or function that has left the async context of its caller. */
-interface DetachedRun {
-  /** The scope that the cache has entered for the run, if any. */
-  readonly scope: MemoizeScope | undefined
+/** What the guard knows of a loader or function whose result is shared. */
+interface SharedWork {
+  /** The scope whose value is part of its key, if any. */
+  readonly scope?: MemoizeScope | undefined
+  /** It runs in the async context of its caller, and so sees the values of scopes that its key lacks. */
+  readonly keepsContext?: boolean
+  /** Keeps the result for the caller alone if it depends on such a scope. Without this, the scoped call rejects. */
+  readonly unshare?: (() => void) | undefined
+}
+
+interface SharedRun extends SharedWork {
+  /** Enters the async context in which the run began. */
+  readonly atStart: Enter
+  /** The run whose context this one has kept. */
+  readonly around: SharedRun | undefined
   /** A queue or a socket may keep the context of a run forever. */
   isOver: boolean
 }
 
 /** What {@link readScope} returns if `getStore` throws. Like any symbol, it cannot be part of a key. */
 const UNREADABLE = Symbol('unreadable')
+/** A value that no scope has by chance. */
+const PROBE = 'groupcache-probe'
 
-const runs = new OwnStorage<DetachedRun>()
+const sameScopes = new WeakMap<MemoizeScope, WeakMap<MemoizeScope, boolean>>()
+const runs = new OwnStorage<SharedRun>()
 /** A program without any scope does not pay for the guard. */
 let hasScopes = false
 
@@ -35,13 +50,15 @@ export function scopeOption (value: unknown): MemoizeScope | false | undefined {
   return value as MemoizeScope
 }
 
-/** Wraps a function that runs without its caller's context. @param scope - the one that has been entered for it */
+/** Wraps a loader or function whose result is shared. */
 export function guardScopes<Args extends unknown[], R> (
-  fn: (...args: Args) => R, scope?: MemoizeScope
+  fn: (...args: Args) => R, { scope, keepsContext = false, unshare }: SharedWork = {}
 ): (...args: Args) => R | Promise<Awaited<R>> {
   return (...args) => {
     if (!hasScopes) return fn(...args)
-    const run = { scope, isOver: false }
+    const around = keepsContext ? runs.getStore() : undefined
+    const atStart = keepsContext ? thisContext() : outside
+    const run = { scope, keepsContext, unshare, around, atStart, isOver: false }
     return runs.run(run, () => Promise.try(fn, ...args)).finally(() => { run.isOver = true })
   }
 }
@@ -53,13 +70,42 @@ export function guardScopes<Args extends unknown[], R> (
  */
 export function readScope (scope: MemoizeScope, name: string): unknown {
   const value = storeOf(scope)
-  const run = runs.getStore()
-  if (run === undefined || run.isOver || run.scope === scope) return value
-  if (value !== undefined && !Object.is(value, outside(() => storeOf(scope)))) return value
-  throw new InvalidParametersError(
-    `scope of ${show(name)}: expected a call inside the scope, got one from a loader or function whose result all ` +
-    `scopes share. Enter the scope there, give that function the same \`scope\`, or give ${show(name)} \`scope: false\``
-  )
+  for (let run = runs.getStore(); run !== undefined; run = run.around) {
+    if (run.isOver) continue
+    if (run.scope === scope || hasEntered(run, scope, value) || isSameScope(run.scope, scope)) break
+    if (run.unshare === undefined) {
+      throw new InvalidParametersError(
+        `scope of ${show(name)}: expected a call inside the scope, got one from a loader or function whose result ` +
+        'all scopes share. Enter the scope there, give that function the same `scope`, or give ' +
+        `${show(name)} \`scope: false\``
+      )
+    }
+    run.unshare()
+  }
+  return value
+}
+
+/** Whether the work of a run has itself given a scope its current value. */
+function hasEntered ({ keepsContext, atStart }: SharedRun, scope: MemoizeScope, value: unknown): boolean {
+  let valueAtStart: unknown
+  atStart(() => { valueAtStart = storeOf(scope) })
+  if (value !== undefined && !Object.is(value, valueAtStart)) return true
+  // only the stores can tell now. Each must be as `run` makes it: another may hold a transaction, and no tenant
+  const stores = keepsContext === true ? [] : readInside(scope, value, listStores) ?? []
+  return stores.length > 0 && stores.every(([storage, store]) => isDeepStrictEqual(storage.getStore(), store))
+}
+
+/** Whether two objects stand for one scope, as the same literal does in the options of two functions. */
+function isSameScope (outer: MemoizeScope | undefined, inner: MemoizeScope): boolean {
+  return outer !== undefined && sameScopes.getOrInsertComputed(outer, () => new WeakMap())
+    .getOrInsertComputed(inner, () => readInside(outer, PROBE, () => storeOf(inner)) === PROBE)
+}
+
+/** Calls `read` with a value in a scope, and no other context. @returns undefined if `run` fails, or calls it later */
+function readInside<R> (scope: MemoizeScope, value: unknown, read: () => R): R | undefined {
+  let result: R | undefined
+  outside(() => { Promise.try(() => scope.run(value, () => { result = read() })).catch(() => {}) })
+  return result
 }
 
 /** The value of a scope, without the guard. */

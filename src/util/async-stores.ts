@@ -39,6 +39,11 @@ function currentFrame (): ContextFrame | undefined {
   return FRAME && (new AsyncResource('groupcache') as Resource)[FRAME] as ContextFrame | undefined
 }
 
+/** The storages that have a store in the current context, as far as this runtime shows them. */
+export function listStores (): Array<[storage: AsyncLocalStorage<unknown>, store: unknown]> {
+  return canSeeStores ? [...currentFrame() ?? []].filter(([, store]) => store !== undefined) : []
+}
+
 /** A self-test, which fails on Bun and Deno, and with `--no-async-context-frame`. */
 export const canSeeStores = nowhere.runInAsyncScope(() => {
   const probe = new OwnStorage<boolean>()

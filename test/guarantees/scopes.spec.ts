@@ -124,6 +124,52 @@ describe('a scope', () => {
     expect([await page(), await as('acme', page)]).to.deep.equal(['all', 'acme'])
   })
 
+  describe('that only an inner function has', () => {
+    async function start (): Promise<{ cache: StandaloneGroupcache, rows: () => Promise<unknown> }> {
+      const cache = (await startCluster(['a'])).member('a')
+      return { cache, rows: cache.memoize('rows', tenantOfRows, { scope }) }
+    }
+
+    for (const [title, other] of Object.entries({ none: undefined, another: new AsyncLocalStorage<string>() })) {
+      it(`leaves the functions around it with context: 'caller' uncached (their scope: ${title})`, async () => {
+        const { cache, rows } = await start()
+        const list = cache.memoize(`list ${title}`, () => rows().then(rows), { context: 'caller', scope: other })
+        const page = cache.memoize(`page ${title}`, () => list(), { context: 'caller', scope: other })
+        expect(await warningsOf('GROUPCACHE_UNKNOWN_CONTEXT', async () => {
+          expect([await page(), await as('acme', page)]).to.deep.equal(['all', 'acme'])
+          expect(await Promise.all([as('acme', page), as('bolt', page)])).to.deep.equal(['acme', 'bolt'])
+        })).to.have.length(2)
+        expect(list.group.stats()).to.deep.nested.include({ items: 0, 'uncached.scope': 4 })
+      })
+    }
+
+    it("must be entered by a function with scope: false and context: 'caller'", async () => {
+      const { cache, rows } = await start()
+      const wrong = cache.memoize('wrong', () => rows(), { context: 'caller', scope: false })
+      for (const call of [wrong, () => as('acme', wrong), () => scope.run(undefined, wrong) as Promise<unknown>]) {
+        expect((await rejection(call())).message).to.include('expected a call inside')
+      }
+      const right = cache.memoize('right', () => as('demo', rows), { context: 'caller', scope: false })
+      expect([await as('acme', right), right.group.stats().items]).to.deep.equal(['demo', 1])
+    })
+
+    for (const context of [undefined, 'caller'] as const) {
+      it(`is the outer function's too if that has an equivalent object (context: ${context})`, async () => {
+        const { cache, rows } = await start()
+        const page = cache.memoize('page', () => rows(), { context, scope: { ...scope } })
+        expect([await page(), await as('acme', page), page.group.stats().items]).to.deep.equal(['all', 'acme', 2])
+      })
+    }
+
+    it('can be entered with undefined, but not by a store that merely lacks a tenant', async () => {
+      const { cache, rows } = await start()
+      const entering = cache.group('entering', { load: () => scope.run(undefined, rows) })
+      expect(await as('acme', () => entering.get('k'))).to.equal('all')
+      const lacking = cache.group('lacking', { load: () => request.run({ transaction: 'open' }, rows) })
+      expect((await rejection(lacking.get('k'))).message).to.include('expected a call inside')
+    })
+  })
+
   it('need not be entered by work that a loader has left behind', async () => {
     const cache = await startScoped()
     const rows = cache.memoize('rows', tenantOfRows)

@@ -63,7 +63,7 @@ function showTyped (values: unknown[]): string {
 
 export type PageName =
   'page' | 'list' | 'site' | 'catalogue' | 'lookUp' | 'rate' | 'filler' | 'primer' | 'published' | 'guarded' |
-  'invoices' | 'polled' | 'method' | 'search' | 'profile' | 'entity' | 'card' | 'agenda' | 'archive'
+  'invoices' | 'statement' | 'polled' | 'method' | 'search' | 'profile' | 'entity' | 'card' | 'agenda' | 'archive'
 
 export const PAGES: Record<PageName, Page> = {
   page: { read: app => [app.row(7)] },
@@ -85,6 +85,10 @@ export const PAGES: Record<PageName, Page> = {
   polled: { read: app => [app.row(7)], fails: isDraft, backsOff: true },
   guarded: { read: app => [app.page('published')], fails: () => false },
   invoices: { read: app => [app.row(7)], options: { scope: tenants }, isPerTenant: true },
+  // it lacks the scope of the function that it calls
+  statement: {
+    read: app => [app.page('invoices')], options: { context: 'caller' }, isPerTenant: true, isUncached: true
+  },
   profile: { read: app => [app.row(7)], options: {}, isPerTenant: true, isUncached: true },
   method: {
     read: app => [app.row(7)],

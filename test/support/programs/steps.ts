@@ -119,6 +119,8 @@ export const STEPS = {
   'guarded()': page('guarded'),
   'invoices() of acme': pageOfTenant('invoices', 'acme'),
   'invoices() of bolt': pageOfTenant('invoices', 'bolt'),
+  'statement() of acme': pageOfTenant('statement', 'acme'),
+  'statement() of bolt': pageOfTenant('statement', 'bolt'),
   'polled(), 5 times': { ...page('polled'), async run (app) { for (let i = 0; i < 5; i++) await app.page('polled') } },
   'method() of acme': pageOfTenant('method', 'acme'),
   'method() of bolt': pageOfTenant('method', 'bolt'),
