@@ -2,8 +2,9 @@
 
 import { warnOfInference } from '../base/context-option.ts'
 import { watchingReads } from '../group/tags/dependencies.ts'
+import { within } from '../util/clock.ts'
 import { GroupHandle } from './group-handle.ts'
-import { getUnshared, isTouchedByWrite, patiently, runUncached } from './uncached.ts'
+import { getUnshared, isTouchedByWrite, runUncached } from './uncached.ts'
 import type { GroupState } from '../group/group-state.ts'
 import type { MemoizedCall, CallMakers } from './memoize-maker.ts'
 
@@ -29,27 +30,44 @@ export async function callInWrite<V> (
     return getUnshared(state, key, maker, 'untagged', { signal })
   }
   // a failure may be for lack of an uncommitted row, and a hanging load may be waiting for the writer's connection
-  const getShared = (): Promise<WatchedValue<V> | undefined> => outcomeOf(state, () =>
-    patiently(state, GroupHandle.getOrMake(group, key, signal, () => maker), { timeout: state.settings.loadTimeout })
-  ).catch(() => undefined)
+  const getShared = (): Promise<WatchedValue<V> | undefined> =>
+    outcomeOf(state, () => GroupHandle.getOrMake(group, key, signal, () => maker)).catch(() => undefined)
+  const inTime = (load: ReturnType<typeof getShared>): ReturnType<typeof getShared> =>
+    within(state.clock, state.settings.loadTimeout, load, () => undefined)
   const mayBeTouched = (): boolean => reads.hasTags || state.host.written?.hasWritten(reads.knownSources) === true
   let sharing: ReturnType<typeof getShared> | undefined
   if (!mayBeTouched()) {
-    sharing = getShared()
+    const load = getShared()
+    sharing = inTime(load)
     const shared = await unless(mayBeTouched, reads.onChange, sharing)
     if (shared !== 'interrupted') {
-      return shared?.isTouched === false ? shared.value : getUnshared(state, key, maker, 'none', { signal })
+      if (shared?.isTouched === false) return shared.value
+      return firstOf(load, stop => getUnshared(state, key, maker, 'none', { signal: stop }), signal)
     }
   }
   const run = { isMade: false }
   const own = await outcomeOf(state, () => getUnshared(state, key, maker, 'untagged', { signal }, () => {
     run.isMade = true
   }))
-  const shared = own.isTouched || !run.isMade ? undefined : await (sharing ?? getShared())
+  const shared = own.isTouched || !run.isMade ? undefined : await (sharing ?? inTime(getShared()))
   return shared?.isTouched === false ? shared.value : own.value
 }
 
 interface WatchedValue<V> { readonly value: V, readonly isTouched: boolean }
+
+/** A shared load that is overdue may only be slow, so the writer waits for it as well as for a run of its own. */
+async function firstOf<V> (
+  load: Promise<WatchedValue<V> | undefined>, getOwn: (stop: AbortSignal) => Promise<V>, signal?: AbortSignal
+): Promise<V> {
+  const answered = new AbortController()
+  const own = getOwn(signal === undefined ? answered.signal : AbortSignal.any([signal, answered.signal]))
+  try {
+    return await Promise.race([own, load.then(shared => shared?.isTouched === false ? shared.value : own)])
+  } finally {
+    // a run that goes on is late, because its transaction may end
+    answered.abort()
+  }
+}
 
 /** Gets a value, and finds out whether the write has touched any value that was read for it. */
 async function outcomeOf<V> (state: GroupState<V>, get: () => Promise<V>): Promise<WatchedValue<V>> {

@@ -65,6 +65,14 @@ describe('a memoized function that takes longer than the default loadTimeout', (
     expect(await row()).to.equal('committed')
   })
 
+  it('answers a writer as soon as its first run ends', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const report = memoizeAll(cluster, () => sleep(TIME).then(() => 'report'), { key: undefined })
+    const writing = cluster.member('a').write(() => report.a('1'))
+    expect(await Promise.race([writing, sleep(TIME + 1_000)])).to.equal('report')
+    await sleep(TIME)
+  })
+
   it('answers an uncached call too, unless it has a loadTimeout of its own', async () => {
     const cluster = await sharedCluster('a', 'b')
     const request = new AsyncLocalStorage<object>()
