@@ -72,6 +72,16 @@ describe('the arguments of a memoized call', () => {
     })
   }
 
+  it('fail the call if an object with a function, which may be a connection, changes the key first', async () => {
+    const cache = (await sharedCluster('a', 'b')).member('a')
+    const list = cache.memoize('list', ({ page }: { page: number }) => page, { key: ({ page }) => [page] })
+    const options = { page: 1, log () {} }
+    const early = rejection(list(options))
+    options.page = 2
+    expect((await early).message).to.include('a new object to each call')
+    expect(await Promise.all([3, 4].map(page => list({ ...options, page })))).to.deep.equal([3, 4])
+  })
+
   it('fail no call whose key changes with the time, although it has a connection', async () => {
     const cache = (await sharedCluster('a', 'b')).member('a')
     for (const readsBeforeTick of [1, 3]) {
