@@ -14,9 +14,9 @@ import { shortenedCall, sortedSpelling } from '../base/key-spellings.ts'
 import { digestOf, shortened } from '../base/long-keys.ts'
 import { unscopedKey } from '../base/scoped-keys.ts'
 import { isSignal } from '../base/validation.ts'
-import { builtInTypeOf, declaredTypeOf } from '../memory/codec/index.ts'
+import { builtInTypeOf, declaredTypeOf, hasOnlyIndexes } from '../memory/codec/index.ts'
 import { warnOnce } from '../util/warnings.ts'
-import { classesOf, dataOf, kindOf, usesJson, type WithToJSON } from './memoize-arguments.ts'
+import { classesOf, dataOf, hasDataOutsideKey, kindOf, usesJson, type WithToJSON } from './memoize-arguments.ts'
 import { omittedBy } from './memoize-json.ts'
 
 /** Also ends the descent into a circular structure. */
@@ -112,8 +112,10 @@ export class KeyEncoder {
 
   #object (value: object, depth: number): string {
     this.#listed?.add(value)
+    if (isOrdinaryArray(value)) return `[${this.#properties(value, 'array', depth)}]`
     const kind = kindOf(value)
     if (kind === 'instance') return this.#instance(value, depth)
+    if (kind === 'array' && hasDataOutsideKey(value)) this.ambiguousClass ??= 'Array'
     if (kind !== 'Date') return this.#container(value, kind, depth)
     if (builtInTypeOf(value) === undefined) this.ambiguousClass ??= 'Date'
     return `Date(${(value as Date).toJSON() ?? 'invalid'})`
@@ -128,6 +130,7 @@ export class KeyEncoder {
     // each realm has its own built-in classes. The clones of Decimal share a prototype, but not their precision
     const identity = declaredTypeOf(value) ?? (Object.hasOwn(value, 'constructor') ? value.constructor : Class)
     if (this.#classes.getOrInsert(name, identity) !== identity) this.ambiguousClass = name
+    if (!isJson && hasDataOutsideKey(value)) this.ambiguousClass ??= name
     const text = data === value ? this.#container(value, 'object', depth) : this.#encode(data, depth + 1)
     const omitted = isJson ? this.#omitted(name, value, data, depth) : undefined
     const label = encodeURIComponent(name)
@@ -189,6 +192,12 @@ export class KeyEncoder {
     }
     return text
   }
+}
+
+/** Lists the keys of most arrays only once, which is slow. A hole reads as undefined. */
+function isOrdinaryArray (value: object): boolean {
+  return Array.isArray(value) && Object.getPrototypeOf(value) === Array.prototype && !value.includes(undefined) &&
+    hasOnlyIndexes(value)
 }
 
 function warnOfOmitted (name: string, className: string): void {

@@ -129,6 +129,15 @@ describe('the option classes', () => {
       new (class Entity { metadata = { serialize: () => 1 } })(),
       new (class Hidden { constructor () { Object.defineProperty(this, 'id', { value: 1 }) } })(),
       new (class Mapped { id = 1; get secret (): unknown { return secrets.get(this) } })(),
+      new (class Aliased {
+        id = 1
+        get secret (): unknown { const self = this; return secrets.get(self) }
+      })(),
+      new (class Indirect {
+        id = 1
+        constructor () { secrets.set(this, 'secret') }
+        get secret (): unknown { return secretOf(this) }
+      })(),
       known,
       new (class Money {
         #cents: number

@@ -157,6 +157,40 @@ describe('the key of a memoized call', () => {
     })
   })
 
+  it('is not used for an array, a Map, bytes or an instance with data that it would leave out', async () => {
+    const tenants = new WeakMap<object, string>()
+    const tenantOf = (object: object): unknown => tenants.get(object)
+    class Query {
+      year = 2027
+      constructor (tenant: string) { tenants.set(this, tenant) }
+      get tenant (): unknown { return tenantOf(this) }
+    }
+    const cache = (await sharedCluster('a', 'b')).member('a')
+    const read = cache.memoize('tenant of', (object: object) => Reflect.get(object, 'tenant') as unknown)
+    await warningsOf('GROUPCACHE_AMBIGUOUS_ARGUMENT', async () => {
+      for (const value of ['north', 'south']) {
+        const hiding = [[1], [undefined], new Array(100).fill(1), new Map(), new Set(), /a/]
+          .map(object => Object.defineProperty(object, 'tenant', { value }))
+        const showing = [Buffer.alloc(1), new ArrayBuffer(1), new URLSearchParams(), new Map()]
+          .map(object => Object.assign(object, { tenant: value }))
+        for (const object of [...hiding, ...showing, new Query(value)]) expect(await read(object)).to.equal(value)
+      }
+    })
+  })
+
+  it('has the lastIndex of a RegExp, and the seconds of an offset, which a result keeps too', async () => {
+    const cache = (await sharedCluster('a', 'b')).member('a')
+    const index = cache.memoize('index', (pattern: RegExp) => pattern.lastIndex)
+    for (const lastIndex of [0, 2]) expect(await index(Object.assign(/a/g, { lastIndex }))).to.equal(lastIndex)
+    const echo = cache.memoize('echo', (time: Temporal.ZonedDateTime) => time)
+    // the island's offset changed by 20 seconds, so both have one string
+    for (const ms of [-543_069_621_000, -543_069_601_000]) {
+      const time = Temporal.Instant.fromEpochMilliseconds(ms).toZonedDateTimeISO('Pacific/Niue')
+      expect([(await echo(time)).epochMilliseconds, (await echo(time)).epochMilliseconds]).to.deep.equal([ms, ms])
+    }
+    expect(echo.group.stats().loads).to.equal(2)
+  })
+
   it('identifies an instance without properties by its getters', async () => {
     let limit = 20
     class Dto { get limit (): number { return limit } }

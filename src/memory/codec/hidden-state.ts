@@ -5,12 +5,16 @@ import { isNative, typeOfPrototype } from './data.ts'
 
 /** A private field or a WeakMap, as it was written or as TypeScript, Babel, SWC and esbuild compile it. */
 const PRIVATE_STATE = /\b[a-z_]\w*\.#|(?:[pP]rivate\w*Get|_private_field_get)\(this|\.(?:get|has)\(this\)/
+/** An instance as the key of a WeakMap, also under another name, as after `const self = this`. */
+const KEYED_BY_THIS =
+  /(?<!\bReflect|\b_)\.set\(this,|(?<![\w$.])([\w$]+) ?= ?this\b(?!\s*[.[?])[^]*\.(?:get|has)\(\1\)/
 /** Captures the name of a private field: as it is written, as compilers rewrite it, or as the name of a WeakMap. */
 export const PRIVATE_ACCESS = /this\.#([\w$]+)(?![\w$(])|private\w*\(this, *([\w$]+)[^()]*\)|([\w$]+)\.get\(this\)/gi
 /** Captures the name of a public member. */
 const MEMBER_ACCESS = /this\.([\w$]+)/g
 
 const hasPrivateState = new WeakMap<object, boolean>()
+const usesWeakMap = new WeakMap<object, boolean>()
 
 /** The prototypes of an instance, up to the built-in type that its class extends. */
 function prototypesOf (instance: object): object[] {
@@ -22,7 +26,14 @@ function sourceOf ({ constructor }: object): string {
   return typeof constructor === 'function' ? Function.prototype.toString.call(constructor) : ''
 }
 
+/** Whether an instance's class makes it the key of a WeakMap. */
+export function isWeakMapKey (instance: object): boolean {
+  return prototypesOf(instance).some(prototype =>
+    usesWeakMap.getOrInsertComputed(prototype, () => KEYED_BY_THIS.test(sourceOf(prototype))))
+}
+
 export function hasHiddenState (instance: object): boolean {
+  if (isWeakMapKey(instance)) return true
   const prototypes = prototypesOf(instance)
   const isPrivate = (prototype: object): boolean => PRIVATE_STATE.test(sourceOf(prototype)) ||
     (Object.hasOwn(prototype, 'constructor') && isNative(prototype.constructor))

@@ -14,9 +14,9 @@ export { Listing, classesOption, hasMinifiedName, isMadeOfProperties, type Class
 /** @internal */
 export { copyData } from './copy-data.ts'
 /** @internal */
-export { DATE_TIMES, builtInTypeOf, declaredTypeOf, isBuiltInData, isRawJson } from './data.ts'
+export { DATE_TIMES, builtInTypeOf, declaredTypeOf, hasOnlyIndexes, isBuiltInData, isRawJson, oddityOf } from './data.ts'
 /** @internal */
-export { PRIVATE_ACCESS, namesIn } from './hidden-state.ts'
+export { PRIVATE_ACCESS, isWeakMapKey, namesIn } from './hidden-state.ts'
 /** @internal */
 export {
   familyOf, formatOfGroup, formatOfValue, hasMark, isOfDefaultCodec, unsharedBytes, whyUnshared, wrapKeepingMarks

@@ -6,6 +6,7 @@ export const TEMPORAL_TYPES: readonly string[] = [
 const DURATION_FIELDS = [
   'years', 'months', 'weeks', 'days', 'hours', 'minutes', 'seconds', 'milliseconds', 'microseconds', 'nanoseconds'
 ]
+const ROUNDED_OFFSET = /[+-]\d\d:\d\d(?=\[)/
 
 interface TemporalType {
   readonly prototype: object
@@ -28,9 +29,17 @@ export function temporalTypeOf (value: object): TemporalType | undefined {
   return temporalType(temporalNameOf(value))
 }
 
-/** What the type's `from` turns into an equal value. The string of a Duration would move milliseconds into seconds. */
+/**
+ * What the type's `from` turns into an equal value. The string of a Duration would move milliseconds into seconds. An
+ * offset without seconds matches any that rounds to it, and so may name two instants.
+ */
 export function temporalStateOf (value: object): unknown {
-  if (temporalNameOf(value) !== 'Duration') return (value as { toJSON (): string }).toJSON()
+  const type = temporalNameOf(value)
+  if (type !== 'Duration') {
+    const text = (value as { toJSON (): string }).toJSON()
+    if (type !== 'ZonedDateTime') return text
+    return text.replace(ROUNDED_OFFSET, (value as { offset: string }).offset.padEnd('+00:00:00'.length, ':00'))
+  }
   const fields = DURATION_FIELDS.map(name => [name, Reflect.get(value, name) as number] as const)
   return Object.fromEntries(fields.filter(([name, amount]) => amount !== 0 || name === 'seconds'))
 }
