@@ -7,7 +7,7 @@ import { ProductsService } from './products.service'
 
 describe.each<[string, DynamicModule[], number]>([
   ['without the cache', [], 2],
-  ['with the cache', [GroupcacheModule.forRoot()], 1]
+  ['with the cache', [GroupcacheModule.forRoot({ classes: [Product] })], 1]
 ])('ProductsService %s', (_title, imports, queries) => {
   const repository = { findOne: jest.fn(), update: jest.fn() }
   let module: TestingModule

@@ -5,7 +5,8 @@ import { Folder, execute, hasRegistry } from '../../support/installed.ts'
 import { leaveOut } from '../../support/leave-out.ts'
 
 const jest = { moduleFileExtensions: ['js', 'json', 'ts'], transform: { '^.+\\.(t|j)s$': 'ts-jest' } }
-const compilerOptions = { module: 'commonjs', target: 'es2023', esModuleInterop: true, skipLibCheck: true }
+const compilerOptions =
+  { module: 'commonjs', target: 'es2023', types: ['node', 'jest'], esModuleInterop: true, skipLibCheck: true }
 
 const FILES = {
   'package.json': JSON.stringify({ jest }),
