@@ -231,6 +231,32 @@ describe('a write scope', () => {
     expect(await b.getMany(['earlier', 'own', 'nested'])).to.deep.equal(['committed', undefined, undefined])
   })
 
+  for (const owner of ['a', 'b'] as const) {
+    it(`keeps what it has set, but no row that was loaded in its place (owner: ${owner})`, async () => {
+      const [kept, reloaded] = cluster.keys(2, owner) as [string, string]
+      const { a, b } = await cluster.group({ load: table.select })
+      await cache.write(() => table.transaction(async () => {
+        table.update(reloaded)
+        await a.setMany([[kept, 'set'], [reloaded, 'new']])
+        await b.remove(reloaded)
+        expect(await b.get(reloaded)).to.equal('old')
+      }))
+      for (const group of [a, b]) expect(await group.getMany([kept, reloaded])).to.deep.equal(['set', 'new'])
+    })
+
+    it(`keeps no result that has replaced a call which it has set (owner: ${owner})`, async () => {
+      const id = cluster.key(owner)
+      const row = memoizeAll(cluster, table.select)
+      await cache.write(() => table.transaction(async () => {
+        table.update(id)
+        await row.a.group.set(row.a.key(id), 'new')
+        await row.b.remove(id)
+        expect(await row.b(id)).to.equal('old')
+      }))
+      expect([await row.a(id), await row.b(id)]).to.deep.equal(['new', 'new'])
+    })
+  }
+
   it('repeats its removals before it resolves, even inside another write', async () => {
     const row = memoizeAll(cluster, table.select, ROW_TAGS)
     await cache.write(async () => {

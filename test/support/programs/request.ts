@@ -2,7 +2,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { transactions } from './pages.ts'
-import type { Application } from './application.ts'
+import type { Application, Setup } from './application.ts'
 import type { Transaction, Write } from './model.ts'
 import type { World } from './world.ts'
 
@@ -64,9 +64,11 @@ export class Request {
     const own = scope.transaction.writes.splice(scope.from)
     // of the writes of one name, the last counts
     const lastByName = new Map(own.map(write => [write.name, write]))
-    const repeated = Array.from(lastByName.values(), write => repetitionOf(write, how))
+    const repeated = Array.from(lastByName.values(), write =>
+      how === 'commit' ? write : { ...write, sets: undefined })
     scope.transaction.writes.push(...repeated)
-    const writes = repeated.map(write => history.beginWrite(write))
+    const writes = repeated.flatMap(write => repetitionsOf(write, this.app.setup))
+      .map(write => history.beginWrite(write))
     if (how === 'commit') scope.body.resolve()
     else scope.body.reject(ROLLBACK)
     await scope.ended.catch((err: unknown) => { if (err !== ROLLBACK) throw err })
@@ -86,9 +88,12 @@ export class Request {
 
 /**
  * The end of a `cache.write` repeats its removals. It removes what it has set if it fails, and otherwise only the other
- * spellings of that call.
+ * spellings of that call, and a result that has replaced the value. It may take a later set for such a result.
  */
-function repetitionOf (write: Write, how: 'commit' | 'rollback'): Write {
-  const sets = how === 'commit' ? write.sets : undefined
-  return { ...write, sets, spares: value => value.call === sets }
+function repetitionsOf (write: Write, { kind }: Setup): Write[] {
+  const { sets } = write
+  // the writer may not have heard of a closure yet, and a claim leaves no trace
+  const knowsOfResults = kind === 'load' || kind === 'loadMany' || kind === 'memoize'
+  const spares: Write['spares'] = ({ call, setBy }) => call === sets && (setBy !== undefined || !knowsOfResults)
+  return [{ ...write, spares }, ...sets === undefined || kind === 'set' ? [] : [{ ...write, isOptional: true }]]
 }

@@ -25,7 +25,10 @@ import type { NodeEvents } from '../../../src/cluster/node-context.ts'
 
 /** The simulation opens no write scope, and verifies nothing. */
 const HANDLE_HOST = {
-  writes: new WriteScopes(async () => {}, () => {}), verifier: new Verifier(() => {}), onClose () {}, onMake () {}
+  writes: new WriteScopes(async () => {}, () => undefined, () => {}),
+  verifier: new Verifier(() => {}),
+  onClose () {},
+  onMake () {}
 }
 
 export interface MemberInit {
