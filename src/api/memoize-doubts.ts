@@ -30,8 +30,8 @@ export const DOUBTS = {
   },
   innerScope: {
     reason: 'scope',
-    advice: 'when it calls a function with a scope, because the value of its scope is not part of the outer key. Give ' +
-      'both functions the same `scope`'
+    advice: 'when it calls a function with a scope, because the value of its scope is not part of the outer key. ' +
+      'Give both functions the same `scope`'
   },
   key: {
     reason: 'key',

@@ -37,8 +37,6 @@ const PROBE = 'groupcache-probe'
 
 const sameScopes = new WeakMap<MemoizeScope, WeakMap<MemoizeScope, boolean>>()
 const runs = new OwnStorage<SharedRun>()
-/** A program without any scope does not pay for the guard. */
-let hasScopes = false
 
 export function scopeOption (value: unknown): MemoizeScope | false | undefined {
   if (value === undefined || value === false) return value
@@ -46,16 +44,14 @@ export function scopeOption (value: unknown): MemoizeScope | false | undefined {
   if (typeof getStore !== 'function' || typeof run !== 'function') {
     refuse('scope', 'an AsyncLocalStorage, an object with its methods getStore and run, or false', value)
   }
-  hasScopes = true
   return value as MemoizeScope
 }
 
-/** Wraps a loader or function whose result is shared. */
+/** Wraps a loader or function whose result is shared. Each is guarded: it may define the first scope itself. */
 export function guardScopes<Args extends unknown[], R> (
   fn: (...args: Args) => R, { scope, keepsContext = false, unshare }: SharedWork = {}
-): (...args: Args) => R | Promise<Awaited<R>> {
+): (...args: Args) => Promise<Awaited<R>> {
   return (...args) => {
-    if (!hasScopes) return fn(...args)
     const around = keepsContext ? runs.getStore() : undefined
     const atStart = keepsContext ? thisContext() : outside
     const run = { scope, keepsContext, unshare, around, atStart, isOver: false }

@@ -131,6 +131,7 @@ describe('the option classes', () => {
       new (class Mapped { id = 1; get secret (): unknown { return secrets.get(this) } })(),
       new (class Aliased {
         id = 1
+        // eslint-disable-next-line @typescript-eslint/no-this-alias -- the alias is what is tested
         get secret (): unknown { const self = this; return secrets.get(self) }
       })(),
       new (class Indirect {

@@ -170,6 +170,12 @@ describe('a scope', () => {
     })
   })
 
+  it('must be entered by a loader that defines the first scoped function itself', async () => {
+    const cache = (await sharedCluster('a')).member('a')
+    const pages = cache.group('lazy pages', { load: () => cache.memoize('lazy rows', tenantOfRows, { scope })() })
+    expect((await rejection(as('acme', () => pages.get('k')))).message).to.include('expected a call inside the scope')
+  })
+
   it('need not be entered by work that a loader has left behind', async () => {
     const cache = await startScoped()
     const rows = cache.memoize('rows', tenantOfRows)

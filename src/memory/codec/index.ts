@@ -14,7 +14,9 @@ export { Listing, classesOption, hasMinifiedName, isMadeOfProperties, type Class
 /** @internal */
 export { copyData } from './copy-data.ts'
 /** @internal */
-export { DATE_TIMES, builtInTypeOf, declaredTypeOf, hasOnlyIndexes, isBuiltInData, isRawJson, oddityOf } from './data.ts'
+export {
+  DATE_TIMES, builtInTypeOf, declaredTypeOf, hasOnlyIndexes, isBuiltInData, isRawJson, oddityOf
+} from './data.ts'
 /** @internal */
 export { PRIVATE_ACCESS, isWeakMapKey, namesIn } from './hidden-state.ts'
 /** @internal */
