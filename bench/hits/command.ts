@@ -5,8 +5,9 @@ import { existsSync } from 'node:fs'
 import { MissingError } from '../contestants/contestant.ts'
 import { catalogue } from '../interfaces/catalogue.ts'
 import { joinCluster } from '../interfaces/cluster.ts'
-import { runCalls, type Plan } from '../interfaces/command.ts'
+import { runCalls } from '../interfaces/command.ts'
 import { compare, costTable, type Costs, type Round } from '../interfaces/costs.ts'
+import type { Plan } from '../interfaces/interfaces.ts'
 
 interface Client {
   get (key: string): Promise<string>

@@ -5,9 +5,7 @@ import { ServerProcess } from '../contestants/server-process.ts'
 import { runCommand } from '../suite/command.ts'
 import { describeMachine, machineLine } from '../suite/machine.ts'
 import { wholeNumber } from '../suite/options.ts'
-import { measureInterfaces } from './interfaces.ts'
-
-export interface Plan { readonly only: RegExp, readonly rounds: number, readonly scale: number }
+import { measureInterfaces, type Plan } from './interfaces.ts'
 
 const MAX_ROUNDS = 100
 const MAX_SCALE = 10

@@ -10,8 +10,9 @@ import { joinCluster } from './cluster.ts'
 import { compare, costTable, type Costs, type Round } from './costs.ts'
 import { forAll, operations, type Operation } from './operations.ts'
 import { groupcacheSide, redisSide, type Side } from './side.ts'
-import type { Plan } from './command.ts'
 import type { Order } from './interfaces-server.ts'
+
+export interface Plan { readonly only: RegExp, readonly rounds: number, readonly scale: number }
 
 const MEMBERS = 4
 /** Milliseconds after a join from which a set of a new key needs no broadcast. */
