@@ -1,6 +1,7 @@
 // Checks a call of `touch`, and orders it after the earlier writes of this process.
 
 import { storedKey } from '../base/long-keys.ts'
+import { findOwnKey } from '../group/gets/find-cached.ts'
 import { checkOptions, valueOptions } from './call-options.ts'
 import type { CacheGroup } from '../group/cache-group.ts'
 import type { Group, TouchOptions } from '../base/types/group.ts'
@@ -19,9 +20,8 @@ export async function touch<V> (
   if (!peers.isEnabled) return false
   // this begins a set of the key that is still waiting
   peers.openWrites.unstoredValue(name, key)
-  const stored = peers.openWrites.hasSets ? key : group.memory.resolve(key, group.clock.now(), false)
   const removed = group.untilOwnerIsCurrent(key)
-  const wanted = { group: name, key: stored, ttl }
+  const wanted = { group: name, key, ttl, findStoredKey: () => findOwnKey(group, key) }
   const touched = await peers.touches.touch(wanted, removed, group.backlogs.questions, signal)
   return touched === 'skipped' ? handle.has(key) : touched !== undefined && touched !== 'absent'
 }

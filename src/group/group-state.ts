@@ -68,7 +68,7 @@ interface GroupHost {
   readonly onStale?: ((stale: StaleAnswers | undefined) => void) | undefined
 }
 
-export class GroupState<V> {
+export abstract class GroupState<V> {
   readonly name: string
   readonly settings: GroupSettings<V>
   readonly peers: Peers
@@ -181,6 +181,9 @@ export class GroupState<V> {
     const members = this.hasLoader ? this.ring.current.ids.length : 1
     return this.gets.waiting < Math.min(members * maxConcurrentLoads * keysPerLoad, 0.75 * MAX_WAITING_GETS)
   }
+
+  /** See {@link InvalidatedGroup.takeOver}. */
+  abstract takeOver (key: string): Promise<'owned' | 'moving' | 'absent'>
 
   /** The dependencies that each value of a key has, whatever it was built from. */
   ownDependencies (key: string): readonly string[] {

@@ -99,6 +99,24 @@ describe('versions', () => {
       expect(await next.group.has(key)).to.equal(true)
     })
 
+    it(`are touched apart, with or without a local copy: ${way}`, async () => {
+      const [old, next] = await openBoth((cache, make) => open(cache, make, { ttl: '1m', hot: false }))
+      const touchAll = (ttl: string): Promise<boolean[]> => Promise.all(KEYS.map(key => next.group.touch(key, { ttl })))
+      await cluster.stop('worker')
+      await next.get('another key')
+      await sleep(500)
+      runs = 0
+      await getAll(old)
+      expect(await touchAll('1h')).to.deep.equal(KEYS.map(() => false))
+      await getAll(next)
+      expect(await touchAll('5s')).to.deep.equal(KEYS.map(() => true))
+      await sleep(6_000)
+      await getAll(old)
+      expect(runs).to.equal(2 * KEYS.length)
+      await getAll(next)
+      expect(runs).to.equal(3 * KEYS.length)
+    })
+
     it(`are told apart by has in a process that has never met the other: ${way}`, async () => {
       cluster = await startCluster<Name>(['old', 'new', 'worker'], name => ({ release: name === 'old' ? '1' : '2' }))
       const old = open(cluster.member('old'), maker('old'))
@@ -166,6 +184,14 @@ describe('versions', () => {
       expect(runs).to.equal(2 * KEYS.length)
     })
   }
+
+  it('are told apart by touch if a member lacks the group', async () => {
+    const [old, next] = await openBoth(WAYS['memoize'] as Open)
+    for (const key of cluster.keys(8, 'worker')) {
+      await old.get(key)
+      expect(await next.group.touch(key)).to.equal(false)
+    }
+  })
 
   it('of wrap() stay with a renewed value, and leave a value that was set alone', async () => {
     cluster = await startCluster<Name>(['old', 'new'], name => ({ release: name }))

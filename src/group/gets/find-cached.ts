@@ -1,5 +1,6 @@
 // Looks a value up without making it.
 
+import { GroupNotFoundError } from '../../base/errors.ts'
 import { isValidKey } from '../../base/validation.ts'
 import type { Content } from '../../memory/types.ts'
 import type { FlightResult } from '../flights.ts'
@@ -19,6 +20,21 @@ export async function findCached<V> (group: GroupState<V>, key: string): Promise
   return isValidKey(variant) ? findCached(group, variant) : undefined
 }
 
+/**
+ * The key under which this process's version has its value, if there is one: the key itself, or a variant.
+ * @returns no promise if this member's memory decides that, so that a later write cannot overtake the caller
+ */
+export function findOwnKey<V> (group: GroupState<V>, plain: string): string | Promise<string> {
+  const { versions, memory, clock } = group
+  const key = memory.resolve(plain, clock.now(), true)
+  const mayDiffer = versions.mayDiffer(key) || versions.mayBeUnannounced(Infinity)
+  if (!mayDiffer || !isValidKey(key) || memory.describe(key, clock.now(), 'fresh') !== undefined) return key
+  return findUnlessStalled(group, key).then(found => {
+    const variant = found && versions.variantFor(key, found.tags, true)
+    return variant === undefined ? key : findOwnKey(group, variant)
+  })
+}
+
 /** As {@link findCached}, whichever version has made the value. */
 export async function findAnyVersion<V> (group: GroupState<V>, key: string): Promise<Content | undefined> {
   const { name, memory, clock, peers, encoder, host } = group
@@ -26,7 +42,11 @@ export async function findAnyVersion<V> (group: GroupState<V>, key: string): Pro
   if (unstored !== undefined) return unstored !== 'overtaken' && unstored.ttl > 0 ? unstored : undefined
   const held = memory.peek(key, clock.now(), 'fresh')
   const owner = group.remoteOwner(key)
-  if (held !== undefined || owner === undefined) return held
+  if (held !== undefined) return held
+  if (owner === undefined) {
+    const isMoving = !group.isBypassed && !group.transfer.isSettled()
+    return isMoving && await group.takeOver(key) === 'owned' ? memory.peek(key, clock.now(), 'fresh') : undefined
+  }
   const earlier = peers.openWrites.earlierRemovals()
   try {
     const value = await peers.network.peer(owner).fetch(name, key, 'cached get', { timeout: LOOK_UP_TIMEOUT })
@@ -35,7 +55,9 @@ export async function findAnyVersion<V> (group: GroupState<V>, key: string): Pro
     return isCurrent && encoder.isReadable(value.format, value.bytes) ? value : undefined
   } catch (err) {
     host.log('the owner did not say whether it has a value - %e', err)
-    return undefined
+    if (!(err instanceof GroupNotFoundError)) return undefined
+    group.ring.lacksGroup(owner)
+    return group.remoteOwner(key) === owner ? undefined : findAnyVersion(group, key)
   }
 }
 
@@ -45,14 +67,20 @@ export async function findAnyVersion<V> (group: GroupState<V>, key: string): Pro
  * @returns undefined at once if no member knows of a variant
  */
 export function findVariant<V> (group: GroupState<V>, key: string): Promise<FlightResult | undefined> | undefined {
-  const { versions, hedging, memory } = group
+  const { versions, memory } = group
   const variant = versions.likelyVariantOf(key)
   if (variant === undefined || !isValidKey(variant)) return undefined
-  const owner = group.remoteOwner(variant)
-  const finding = findAnyVersion(group, variant)
-  return (owner === undefined ? finding : hedging.unlessStalled(owner, finding)).then(found => {
-    if (typeof found !== 'object' || versions.variantFor(variant, found.tags, true) !== undefined) return undefined
+  return findUnlessStalled(group, variant).then(found => {
+    if (found === undefined || versions.variantFor(variant, found.tags, true) !== undefined) return undefined
     memory.remove(variant)
     return { bytes: new Uint8Array(found.bytes), ttl: found.ttl, tags: found.tags }
   })
+}
+
+/** As {@link findAnyVersion}, but a stalled owner counts as a miss. */
+async function findUnlessStalled<V> (group: GroupState<V>, key: string): Promise<Content | undefined> {
+  const owner = group.remoteOwner(key)
+  const finding = findAnyVersion(group, key)
+  const found = await (owner === undefined ? finding : group.hedging.unlessStalled(owner, finding))
+  return found === 'stalled' ? undefined : found
 }

@@ -4,6 +4,7 @@
 // - A shorter one must end the copies. So the owner stores the same value again as a set, which its caller broadcasts.
 
 import { GroupNotFoundError } from '../../base/errors.ts'
+import { isValidKey } from '../../base/validation.ts'
 import { whenSettled, within } from '../../util/clock.ts'
 import { dropOldest } from '../../util/limits.ts'
 import { RETRY } from '../../util/patience.ts'
@@ -27,7 +28,10 @@ import type { Caller } from './write-calls.ts'
 /** The most touches that an owner remembers, so that it does not apply one from both the stream and the mailbox. */
 const MAX_APPLIED = 4_096
 
-type Wanted = Pick<Touch, 'group' | 'key' | 'ttl'>
+interface Wanted extends Pick<Touch, 'group' | 'key' | 'ttl'> {
+  /** Returns the key, or its variant if another version of the code has made the key's value. */
+  readonly findStoredKey: () => string | Promise<string>
+}
 
 interface ToucherParts extends Pick<WriteParts, 'applier' | 'calls' | 'completer' | 'setter'> {
   readonly catchUp: CatchUp
@@ -54,25 +58,29 @@ export class Toucher {
   /**
    * @param removed - resolves when the owner has applied the earlier removals of this process
    * @param backlog - paces a burst
-   * @returns undefined if the owner has not answered within `maxWriteWait`
+   * @returns undefined if the owner has not answered within `maxWriteWait`, or the key is too long for its variant
    * @throws OwnerUnreachableError; InvalidationIncompleteError
    */
   async touch (
     wanted: Wanted, removed: Promise<unknown> | undefined, backlog: Backlog, signal?: AbortSignal
   ): Promise<Touched | undefined> {
     const { applier, calls, completer, open, setter } = this.#parts
-    const { group, key } = wanted
+    const { group, key, ttl } = wanted
     const stored = open.unstoredSet(group, key)?.stored
     const subject: Subject = ['keys', group, key]
     let touched: Touched | undefined
     const work = async (caller: Caller): Promise<void> => {
       if ((stored ?? removed) !== undefined) await Promise.all([stored, removed])
+      const finding = wanted.findStoredKey()
+      const storedKey = typeof finding === 'string' ? finding : await finding
+      if (!isValidKey(storedKey)) return
       const ticket = setter.newTicket(caller)
       // the caller should learn the answer even if the replica is slow
       const patience = Math.min(INVALIDATION_TIMEOUT, Math.floor((this.#ports.maxWriteWait ?? Infinity) / 2))
-      touched = await this.#untilAnswered(wanted, { ...wanted, ticket, patience, isForwarded: false }, caller)
+      const touch = { group, key: storedKey, ttl, ticket, patience, isForwarded: false }
+      touched = await this.#untilAnswered(wanted, touch, caller)
       if (touched !== 'shortened') return
-      const announced = [{ ticket, removal: { kind: 'keys', group, keys: [key] } }] as const
+      const announced = [{ ticket, removal: { kind: 'keys', group, keys: [storedKey] } }] as const
       applier.hear(announced)
       await completer.complete(announced, [caller])
     }
@@ -102,7 +110,7 @@ export class Toucher {
     const { setter } = this.#parts
     let asked = view.self
     const attempt = async (): Promise<Touched> => {
-      if (this.#open.ofKey(touch.group, touch.key)?.has(wanted) !== true) return 'skipped'
+      if (this.#open.ofKey(wanted.group, wanted.key)?.has(wanted) !== true) return 'skipped'
       asked = this.#ownerOf(touch)
       if (asked !== view.self) return this.#parts.requests.sendTouch(asked, touch)
       return this.serve({ peer: asked, stream: { isClosed: false } }, touch)

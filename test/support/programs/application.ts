@@ -120,9 +120,19 @@ export class Application {
   }
 
   /** Asks whether a row is cached. */
-  async ask (id: Id, isCached: (read: Read) => Promise<boolean>): Promise<void> {
+  ask (id: Id, isCached: (read: Read) => Promise<boolean>): Promise<void> {
+    return this.#ask(this.#rowCall(id), isCached)
+  }
+
+  /** Asks whether a row is among the keys of the cluster, which are those of all releases. */
+  list (id: Id): Promise<void> {
+    return this.#ask({ ...this.#rowCall(id), release: undefined }, async () =>
+      (await Array.fromAsync(this.rows.keys())).includes(this.key(id)))
+  }
+
+  async #ask (call: Call, isCached: (read: Read) => Promise<boolean>): Promise<void> {
     const { history, hasJoined } = this
-    const read = this.#beginRead(this.#rowCall(id))
+    const read = this.#beginRead(call)
     const isPresent = await isCached(read).finally(() => { history.endRead(read) })
     if (this.hasEnded) return
     if (isPresent) history.checkPresent(read)

@@ -148,8 +148,9 @@ export class History {
 
   /** Call it before a function runs. A function that sees a transaction does not wait for another's run. */
   expectRun (call: Call, transaction: Read['transaction']): void {
+    const { release } = call
     const read = this.#oldestRead(call)
-    if (read !== undefined && this.blocks === 0) this.#addAbsence({ ...read, transaction }, 'runs')
+    if (read !== undefined && this.blocks === 0) this.#addAbsence({ ...read, release, transaction }, 'runs')
   }
 
   expectMiss (read: Read): void {

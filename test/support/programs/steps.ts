@@ -102,7 +102,7 @@ export const STEPS = {
   'getEntry(7)': read(app => app.row(7, async () => (await app.rows.getEntry(app.key(7))).value), isNotMemoized),
   'peek(7)': read(app => { app.peek(7) }),
   'has(7)': read(app => app.ask(7, () => app.rows.has(app.key(7)))),
-  'keys()': read(app => app.ask(7, async () => (await Array.fromAsync(app.rows.keys())).includes(app.key(7)))),
+  'keys()': read(app => app.list(7)),
   'page()': page('page'),
   'list()': page('list'),
   'site()': page('site'),
