@@ -6,6 +6,7 @@ import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 type Resource = AsyncResource & Record<symbol, unknown>
 /** How Node.js keeps the stores of an async context. */
 type ContextFrame = Map<AsyncLocalStorage<unknown>, unknown>
+interface FrameClass { current (): ContextFrame | undefined }
 
 /** A namespace of cls-hooked. */
 interface Namespace {
@@ -33,24 +34,28 @@ const storeSymbols = Object.getOwnPropertySymbols(nowhere).filter(({ description
 // if this module is loaded during a request, the resource inherits that request's stores
 for (const symbol of storeSymbols) nowhere[symbol] = undefined
 
-const FRAME = storeSymbols.find(({ description }) => description === 'context_frame')
+/**
+ * The class that knows the current frame. A self-test finds it, and fails on Bun and Deno, and with
+ * `--no-async-context-frame`.
+ */
+const Frames = nowhere.runInAsyncScope(() => {
+  const symbol = storeSymbols.find(({ description }) => description === 'context_frame')
+  const probe = new OwnStorage<boolean>()
+  const found = probe.run(true, () => {
+    const frame = symbol && (new AsyncResource('groupcache') as Resource)[symbol]
+    const Class = frame?.constructor as Partial<FrameClass> | undefined
+    return Class?.current?.()?.get?.(probe) === true ? Class as FrameClass : undefined
+  })
+  probe.disable()
+  return found
+})
 
-function currentFrame (): ContextFrame | undefined {
-  return FRAME && (new AsyncResource('groupcache') as Resource)[FRAME] as ContextFrame | undefined
-}
+export const canSeeStores = Frames !== undefined
 
 /** The storages that have a store in the current context, as far as this runtime shows them. */
 export function listStores (): Array<[storage: AsyncLocalStorage<unknown>, store: unknown]> {
-  return canSeeStores ? [...currentFrame() ?? []].filter(([, store]) => store !== undefined) : []
+  return [...Frames?.current() ?? []].filter(([, store]) => store !== undefined)
 }
-
-/** A self-test, which fails on Bun and Deno, and with `--no-async-context-frame`. */
-export const canSeeStores = nowhere.runInAsyncScope(() => {
-  const probe = new OwnStorage<boolean>()
-  const isSeen = probe.run(true, () => currentFrame()?.get?.(probe) === true)
-  probe.disable()
-  return isSeen
-})
 
 /** The namespaces of cls-hooked, once that has been loaded. A destroyed one is null. */
 export function clsNamespaces (): Namespace[] {
@@ -71,8 +76,8 @@ function readDefault (storage: AsyncLocalStorage<unknown>): unknown {
 
 /** Whether the current call may see something of the application that it would not see outside any context. */
 export function isInApplicationContext (): boolean {
-  if (!canSeeStores) return true
-  const frame = currentFrame()
+  if (Frames === undefined) return true
+  const frame = Frames.current()
   if (frame !== undefined) {
     // the frame's own iterator is several times slower
     for (const [storage, store] of Map.prototype.entries.call(frame) as ReturnType<ContextFrame['entries']>) {
