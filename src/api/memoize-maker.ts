@@ -3,10 +3,11 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { show } from '../base/errors.ts'
-import { guardScopes, storeOf } from '../base/scope.ts'
+import { runGuarded, storeOf } from '../base/scope.ts'
+import { isSignal } from '../base/validation.ts'
 import { outsideButTraced, resultOutside } from '../util/outside.ts'
 import { DOUBTS } from './memoize-doubts.ts'
-import { CallSignals } from './memoize-signals.ts'
+import { watchSignals } from './memoize-signals.ts'
 import { ArgumentSnapshot } from './memoize-snapshot.ts'
 import type { LoadContext } from '../base/types/group.ts'
 import type { MemoizeScope } from '../base/types/memoize.ts'
@@ -26,6 +27,16 @@ export interface MemoizedCall {
   /** The `this` of the call, if the function mentions `this`. */
   readonly self: unknown
   readonly args: unknown[]
+}
+
+/** One run of the function for a call. */
+interface CallRun<V> {
+  readonly call: MemoizedCall
+  readonly snapshot: ArgumentSnapshot
+  readonly context: LoadContext<V>
+  readonly unshare: () => void
+  /** Nobody waits, so the signal of the load replaces those of the caller. */
+  readonly isInBackground: boolean
 }
 
 interface FunctionParts<V> {
@@ -58,16 +69,28 @@ export class CallMakers<V> {
   /** The maker of an uncached call that runs at once, with the caller's own arguments. */
   direct (call: MemoizedCall): Maker<V> {
     const { errors, tags } = this.definition
-    const argsOfCall = typeof tags === 'function' ? this.#takeSnapshot(call).args : call.args
+    const argsOfCall = typeof tags === 'function' ? new ArgumentSnapshot(call.args, this.#objectsInKey).args : call.args
     return { errors, make: context => this.#runner.run(call.self, call.args, argsOfCall, context) }
   }
 
   /** The maker of a call that has missed. It has a doubt if the key or the scope would differ where it runs. */
   shared (call: MemoizedCall): Maker<V> | Promise<Maker<V>> {
-    const { keys, context, scopeToEnter } = this.definition
-    const snapshot = this.#takeSnapshot(call)
-    const maker = this.#makerOf(call, snapshot)
-    if (scopeToEnter === undefined && (keys === 'arguments' || context === 'caller')) return maker
+    const { name, keys, errors, context: declared, scopeToEnter } = this.definition
+    const snapshot = new ArgumentSnapshot(call.args, this.#objectsInKey)
+    const keepsContext = declared === 'caller'
+    const through = keepsContext ? 'the async context' : this.#requestIn(call, snapshot)
+    const maker: Maker<V> = {
+      isCall: true,
+      inference: through === undefined || keepsContext ? undefined : () => ({ subject: show(name), through }),
+      keepsContext,
+      errors,
+      make: (context, unshare) => this.#runShared({ call, snapshot, context, unshare, isInBackground: false }),
+      makeInRequest: (context, unshare) => this.#runHere({ call, snapshot, context, unshare, isInBackground: false }),
+      makeInBackground: through === undefined
+        ? (context, unshare) => this.#runShared({ call, snapshot, context, unshare, isInBackground: true })
+        : undefined
+    }
+    if (scopeToEnter === undefined && (keys === 'arguments' || keepsContext)) return maker
     return this.#findDoubt(call, snapshot).then(doubt => {
       if (doubt === undefined) return maker
       this.#checkArguments(call, snapshot)
@@ -81,10 +104,8 @@ export class CallMakers<V> {
     return replace ? memoized : runner
   }
 
-  #takeSnapshot ({ args }: MemoizedCall): ArgumentSnapshot {
-    const { encoder, keyOf } = this.#parts
-    return new ArgumentSnapshot(args, () => encoder.listObjects(() => keyOf(args)))
-  }
+  readonly #objectsInKey = (args: unknown[]): ReadonlySet<object> =>
+    this.#parts.encoder.listObjects(() => this.#parts.keyOf(args))
 
   /** Goes where the function would run, and reads the scope and the key there. */
   async #findDoubt (call: MemoizedCall, snapshot: ArgumentSnapshot): Promise<Doubt | undefined> {
@@ -138,7 +159,7 @@ export class CallMakers<V> {
 
   /** The caller may change its own store before or during the run, as a job does that loops over the tenants. */
   async #runInCallersScope (
-    { scopeValue }: MemoizedCall, scope: MemoizeScope, run: () => Promise<V>, unshare: () => void
+    { call: { scopeValue }, unshare }: CallRun<V>, scope: MemoizeScope, run: () => Promise<V>
   ): Promise<V> {
     const atStart = storeOf(scope)
     try {
@@ -161,52 +182,43 @@ export class CallMakers<V> {
     }
   }
 
-  #makerOf (call: MemoizedCall, snapshot: ArgumentSnapshot): Maker<V> {
-    const { name, keys, errors, context: declared, scope, isForAllScopes } = this.definition
-    const signals = new CallSignals(snapshot)
-    const keepsContext = declared === 'caller'
-    const runHere = (args: unknown[], context: LoadContext<V>, unshare: () => void): Promise<V> => {
-      this.#checkArguments(call, snapshot, unshare)
-      const running = this.#runner.run(call.self, args, snapshot.args, context)
-      if (snapshot.uncopied.size === 0) return running
-      // the function may have read an argument after its change
-      return running.finally(() => { if (this.#hasArgumentChanged(call, snapshot)) unshare() })
-    }
-    const runShared: typeof runHere = (args, context, unshare) => {
-      const run = (): Promise<V> => {
-        if (keys === 'custom' && !this.#hasSameKey(call, snapshot)) {
-          this.#checkArguments(call, snapshot, unshare)
-          this.#parts.group.uncached.countCall(DOUBTS.key)
-          unshare()
-        }
-        return runHere(args, context, unshare)
+  /** Runs the function in its scope, for all callers of its key. */
+  #runShared (run: CallRun<V>): Promise<V> {
+    const { keys, context, scope, isForAllScopes } = this.definition
+    const { call, snapshot, unshare } = run
+    const keepsContext = context === 'caller'
+    const guarded = (): Promise<V> => runGuarded(() => {
+      if (keys === 'custom' && !this.#hasSameKey(call, snapshot)) {
+        this.#checkArguments(call, snapshot, unshare)
+        this.#parts.group.uncached.countCall(DOUBTS.key)
+        unshare()
       }
-      const guarded = guardScopes(run, {
-        scope, keepsContext, unshare: keepsContext && !isForAllScopes ? this.#onInnerScope(unshare) : undefined
-      })
-      if (!keepsContext || scope === undefined) return this.#enterScope(call, guarded)
-      return this.#runInCallersScope(call, scope, guarded, unshare)
-    }
-    const through = keepsContext ? 'the async context' : this.#requestIn(call, snapshot, signals)
-    return {
-      isCall: true,
-      inference: through === undefined || keepsContext ? undefined : () => ({ subject: show(name), through }),
-      keepsContext,
-      errors,
-      make: (context, unshare) => signals.watch(args => runShared(args, context, unshare), unshare),
-      makeInRequest: (context, unshare) => signals.watch(args => runHere(args, context, unshare), unshare),
-      makeInBackground: through === undefined
-        ? (context, unshare) => runShared(signals.replacedWith(() => context.signal), context, unshare)
-        : undefined
-    }
+      return this.#runHere(run)
+    }, { scope, keepsContext, unshare: keepsContext && !isForAllScopes ? this.#onInnerScope(unshare) : undefined })
+    if (keepsContext && scope !== undefined) return this.#runInCallersScope(run, scope, guarded)
+    return this.#enterScope(call, guarded)
+  }
+
+  /** Runs the function in the current async context, with a copy of the arguments. */
+  #runHere ({ call, snapshot, context, unshare, isInBackground }: CallRun<V>): Promise<V> {
+    const mayChange = snapshot.uncopied.size > 0
+    if (mayChange) this.#checkArguments(call, snapshot, unshare)
+    const start = (args: unknown[]): Promise<V> => this.#runner.run(call.self, args, snapshot.args, context)
+    const isWatched = !isInBackground && snapshot.signals.size + snapshot.fixedSignals.length > 0
+    const running = isWatched
+      ? watchSignals(snapshot, start, unshare)
+      : start(snapshot.copy(object => isSignal(object) ? context.signal : object))
+    // the function may have read an argument after its change
+    return mayChange ? running.finally(() => { if (this.#hasArgumentChanged(call, snapshot)) unshare() }) : running
   }
 
   /** Names what may hold the connection of a call's request, if anything. */
-  #requestIn ({ self }: MemoizedCall, snapshot: ArgumentSnapshot, signals: CallSignals): string | undefined {
+  #requestIn ({ self }: MemoizedCall, snapshot: ArgumentSnapshot): string | undefined {
     const { keys, context } = this.definition
     if (context === 'none') return undefined
     if (this.#hasManyThis && self !== undefined) return 'its `this`'
     // `key` may ignore a connection. The default key covers all data of its arguments, apart from their signals
-    return (keys === 'arguments' ? signals.hasFixed : snapshot.mayHoldConnection) ? 'an argument' : undefined
+    const isInArgument = keys === 'arguments' ? snapshot.fixedSignals.length > 0 : snapshot.mayHoldConnection
+    return isInArgument ? 'an argument' : undefined
   }
 }

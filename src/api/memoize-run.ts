@@ -4,7 +4,7 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { UnknownArgumentsError, show } from '../base/errors.ts'
-import { guardScopes } from '../base/scope.ts'
+import { runGuarded } from '../base/scope.ts'
 import { unscopedKey } from '../base/scoped-keys.ts'
 import { givenTtl } from '../base/validation.ts'
 import { copyData } from '../memory/codec/index.ts'
@@ -78,7 +78,7 @@ export function runnerOf<V> (definition: Definition<V>, onUncached: (doubt: Doub
       const needsCall = keys === 'custom' || definition.context === 'caller' || definition.scope !== undefined
       const args = needsCall ? undefined : decodeArguments(key)
       if (args === undefined) throw new UnknownArgumentsError()
-      const runAlone = guardScopes(() => run(undefined, copyData(args), args, context))
+      const runAlone = (): Promise<V> => runGuarded(() => run(undefined, copyData(args), args, context))
       if (!definition.mentionsThis) return runAlone()
       onUncached(DOUBTS.this)
       unshare()

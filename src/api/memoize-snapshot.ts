@@ -4,26 +4,32 @@
 import { isProxy } from 'node:util/types'
 import { isSignal } from '../base/validation.ts'
 import { copyData, isBuiltInData } from '../memory/codec/index.ts'
-import { dataOf, kindOf } from './memoize-arguments.ts'
+import { dataOf, kindOf, signalsOf } from './memoize-arguments.ts'
 
 export class ArgumentSnapshot {
   /** Nobody may change these; see {@link copy}. */
   readonly args: unknown[]
   /** The objects in the arguments that are still the caller's own, such as connections, apart from signals. */
   readonly uncopied = new Set<object>()
+  /** The signals at any depth of the copied arguments. */
   readonly signals = new Set<AbortSignal>()
+  /** The signals of uncopied objects, such as a Request, which nothing can replace. */
+  readonly fixedSignals: AbortSignal[] = []
+  readonly #hasObjects: boolean
 
   /** @param objectsInKey - lists the objects that the key of the call has encoded */
-  constructor (args: unknown[], objectsInKey: () => ReadonlySet<object>) {
+  constructor (args: unknown[], objectsInKey: (args: unknown[]) => ReadonlySet<object>) {
     let inKey: ReadonlySet<object> | undefined
-    this.args = args.some(isObject)
+    this.#hasObjects = args.some(isObject)
+    this.args = this.#hasObjects
       ? copyData(args, (object, copy) => {
         if (isSignal(object)) this.signals.add(object)
-        else if ((inKey ??= objectsInKey()).has(object) && isCopiable(object)) return copyFields(object, copy)
+        else if ((inKey ??= objectsInKey(args)).has(object) && isCopiable(object)) return copyFields(object, copy)
         else this.uncopied.add(object)
         return object
       })
       : args
+    for (const object of this.uncopied) this.fixedSignals.push(...signalsOf([object, Reflect.get(object, 'signal')]))
   }
 
   /** Whether the arguments may hold a connection or a transaction. */
@@ -32,8 +38,8 @@ export class ArgumentSnapshot {
   }
 
   /** Returns arguments that the function may change. @param replace - gets each signal and each uncopied object */
-  copy (replace: (object: object) => unknown = object => object): unknown[] {
-    if (!this.args.some(isObject)) return this.args
+  copy (replace: (object: object) => unknown): unknown[] {
+    if (!this.#hasObjects) return this.args
     return copyData(this.args, (object, copy) =>
       this.uncopied.has(object) || this.signals.has(object as AbortSignal) ? replace(object) : copyFields(object, copy))
   }

@@ -47,16 +47,27 @@ export function scopeOption (value: unknown): MemoizeScope | false | undefined {
   return value as MemoizeScope
 }
 
-/** Wraps a loader or function whose result is shared. Each is guarded: it may define the first scope itself. */
+/** Runs a loader or function whose result is shared. Each is guarded: it may define the first scope itself. */
+export function runGuarded<R> (
+  work: () => R, { scope, keepsContext = false, unshare }: SharedWork = {}
+): Promise<Awaited<R>> {
+  const around = keepsContext ? runs.getStore() : undefined
+  const atStart = keepsContext ? thisContext() : outside
+  const run = { scope, keepsContext, unshare, around, atStart, isOver: false }
+  return runs.run(run, async (): Promise<Awaited<R>> => {
+    try {
+      return await work()
+    } finally {
+      run.isOver = true
+    }
+  })
+}
+
+/** Wraps a function in {@link runGuarded}. */
 export function guardScopes<Args extends unknown[], R> (
-  fn: (...args: Args) => R, { scope, keepsContext = false, unshare }: SharedWork = {}
+  fn: (...args: Args) => R
 ): (...args: Args) => Promise<Awaited<R>> {
-  return (...args) => {
-    const around = keepsContext ? runs.getStore() : undefined
-    const atStart = keepsContext ? thisContext() : outside
-    const run = { scope, keepsContext, unshare, around, atStart, isOver: false }
-    return runs.run(run, () => Promise.try(fn, ...args)).finally(() => { run.isOver = true })
-  }
+  return (...args) => runGuarded(() => fn(...args))
 }
 
 /**
