@@ -18,6 +18,8 @@ export interface FlightResult extends Content {
   isUncacheable?: boolean
   /** The owner has answered with its stale value, which a caller that has a maker should renew. */
   isRenewable?: boolean
+  /** Set for the owner whose turn the result settles; see {@link Value.format}. */
+  format?: string
   /** The id of the entry in memory, if the value was stored. */
   id?: number
   /** The value, if it had to be decoded to check it. The first caller takes it. */
@@ -49,14 +51,6 @@ export interface Wait {
   /** Undefined once the waiter has left or has its outcome. */
   callback: Waiter | undefined
   readonly index: number
-}
-
-/** Wraps work that ends with a callback in a promise. */
-export function resultOf (work: (done: OnResult) => void): Promise<FlightResult> {
-  return new Promise((resolve, reject) => {
-    // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- passed on as it was thrown
-    work((result, err) => { if (result === undefined) reject(err); else resolve(result) })
-  })
 }
 
 /** A waiter that aborts only leaves. When the last waiter has left, the flight is {@link abandon}ed. */
@@ -160,6 +154,12 @@ export class Flight<Kind extends string = string> extends Cancellation {
     this.table.countWaiters(1)
     caller?.whenAborted(reason => { this.leave(reason, wait) })
     return wait
+  }
+
+  /** Keeps a flight that is not over going after all its waiters have left. */
+  keepGoing (): void {
+    this.waiters++
+    this.table.countWaiters(1)
   }
 
   /**

@@ -16,8 +16,7 @@ export function handleReads (
     answerers.on(kind, (peer, { group, key }) => groupOf(group).cycles.waitsOf(key, kind, peer))
   }
   answerers
-    .on(SETTLE, (_peer, { id, made }, { turns }) =>
-      turns.take(id)?.turn.settle({ ...made, bytes: new Uint8Array(made.bytes) }) ?? 'no')
+    .on(SETTLE, (_peer, { id, made }, { turns }) => turns.take(id)?.turn.settle(made) ?? 'no')
     .on(RELEASE, (peer, { group, id, failure }, { turns }) => {
       const { peers } = groupOf(group)
       const { peerId } = peers.network.peer(peer)

@@ -85,7 +85,9 @@ export class LoadCalls<V> {
       callers: new Cancellation(),
       isOpen: true,
       blockers: this.nested.blockers,
-      run: () => { first.enter(() => { this.run(call, isForMany) }) },
+      run: () => {
+        first.enter(() => { void (LOAD.start.hasSubscribers ? this.runTraced(call, isForMany) : this.run(call)) })
+      },
       refuse: err => {
         call.isOpen = false
         for (const key of call.tasks.keys()) this.deliver(call, key, undefined, err)
@@ -111,11 +113,24 @@ export class LoadCalls<V> {
     this.nested.watch()
   }
 
-  private run (call: LoadCall<V>, isForMany: boolean): void {
-    const group = this.group
+  private async runTraced (call: LoadCall<V>, isForMany: boolean): Promise<void> {
     const keys = [...call.tasks.keys()]
     const [key = ''] = keys
-    const begunAt = group.clock.now()
+    const trace = { group: this.group.name, key, ...isForMany && { keys }, isOwner: this.group.isOwner(key) }
+    // the callers get the error
+    await traced(LOAD, () => new Promise<void>((resolve, reject) => {
+      call.onEnd = () => { if (call.failure === undefined) resolve(); else reject(call.failure) }
+      call.callers.whenAborted(reject)
+      void this.run(call)
+    }), trace).catch(() => {})
+  }
+
+  /** Runs a call that has got a slot, and returns the slot at the end, or when the call is overdue. */
+  private async run (call: LoadCall<V>): Promise<void> {
+    const { clock, settings } = this.group
+    const keys = [...call.tasks.keys()]
+    const begunAt = clock.now()
+    const deadline = begunAt + settings.loadTimeout
     call.isOpen = false
     for (const { flight } of call.tasks.values()) {
       flight.queued = undefined
@@ -123,52 +138,41 @@ export class LoadCalls<V> {
       flight.since = begunAt
     }
     this.probesLeft = Math.min(MAX_PROBES, this.probesLeft + keys.length / KEYS_PER_PROBE)
-    let hasSlot = true
-    const done = (): void => {
-      if (hasSlot) this.nested.end(call, group.clock.now() - begunAt)
-      hasSlot = false
-    }
-    const { onOverdue } = call.tasks.get(key) ?? {}
+    const slot = { isHeld: true }
+    const { onOverdue } = call.tasks.get(keys[0] ?? '') ?? {}
     call.onOverdue = onOverdue && (() => {
-      done()
+      if (slot.isHeld) this.nested.end(call, clock.now() - begunAt)
+      slot.isHeld = false
       onOverdue()
     })
-    const load = (): void => {
-      this.loadOrSplit(call, keys, begunAt + group.settings.loadTimeout).then(done, (err: unknown) => {
-        // keys that have no outcome yet must not wait forever
-        call.refuse(err as Error)
-        done()
-      })
+    try {
+      const failure = await this.load(call, keys)
+      if (failure !== undefined) await this.split(call, keys, failure, deadline)
+    } catch (err) {
+      // keys that have no outcome yet must not wait forever
+      call.refuse(err as Error)
     }
-    if (!LOAD.start.hasSubscribers) {
-      load()
-      return
-    }
-    const trace = { group: group.name, key, ...isForMany && { keys }, isOwner: group.isOwner(key) }
-    // the callers get the error
-    traced(LOAD, () => new Promise<void>((resolve, reject) => {
-      call.onEnd = () => { if (call.failure === undefined) resolve(); else reject(call.failure) }
-      call.callers.whenAborted(reject)
-      load()
-    }), trace).catch(() => {})
+    if (slot.isHeld) this.nested.end(call, clock.now() - begunAt)
   }
 
   /**
-   * Calls the loader. If it throws, and a single key then loads, the database is up and some key is to blame. Then both
-   * halves of the other keys are loaded in the same way, so that only the keys fail that also fail alone.
+   * Handles the failure of a call. If the loader has thrown, and a single key then loads, the database is up and some
+   * key is to blame. Then both halves of the other keys are loaded in the same way, so that only the keys fail that
+   * also fail alone.
    *
    * @param deadline - no retry begins after this time
-   * @returns whether the first call returned
    */
-  private async loadOrSplit (call: LoadCall<V>, keys: string[], deadline: number): Promise<boolean> {
+  private async split (call: LoadCall<V>, keys: string[], failure: CallFailure<V>, deadline: number): Promise<void> {
     const { clock, host } = this.group
-    const rest = keys.filter(key => call.tasks.has(key))
-    if (rest.length === 0) return false
-    const failure = await this.load(call, rest)
-    if (failure === undefined) return true
+    const rest = [...keys]
     const mayRetry = (): boolean => keys.length > 1 && rest.length > 0 && failure.isThrown && clock.now() < deadline
-    const retry = (from: number, count: number): Promise<boolean> =>
-      this.loadOrSplit(call, rest.splice(from, count), deadline)
+    /** @returns whether the loader has returned */
+    const retry = async (from: number, count: number): Promise<boolean> => {
+      const some = rest.splice(from, count).filter(key => call.tasks.has(key))
+      const again = await this.load(call, some)
+      if (again !== undefined) await this.split(call, some, again, deadline)
+      return again === undefined && some.length > 0
+    }
     let isUp = false
     while (!isUp && mayRetry() && (this.probesLeft > 0 || await this.loadsGoodKey(call))) {
       isUp = await retry(Math.floor(host.random() * rest.length), 1)
@@ -179,7 +183,6 @@ export class LoadCalls<V> {
       const error = new LoadError({ ...this.group.subject(key), cause: failure.cause })
       this.deliver(call, key, undefined, error, failure.run)
     }
-    return false
   }
 
   /** Distinguishes a run of bad keys from a database that is down. A key that fails here is not used again. */
@@ -193,6 +196,7 @@ export class LoadCalls<V> {
 
   /** Calls the loader once, and settles the keys. @returns why the call failed as a whole, if it did */
   private async load (call: LoadCall<V>, keys: string[]): Promise<CallFailure<V> | undefined> {
+    if (keys.length === 0) return undefined
     const { round, clock } = this.group
     const run = new LoadRun(this.group, keys, call.callers, () => {
       for (const { flight } of call.tasks.values()) flight.onSignal()

@@ -113,51 +113,54 @@ export class LoadRun<V> {
     const { abortedRuns, clock, cycles, reads, settings: { loadTimeout, inheritTags } } = this.group
     const dependencies = this.dependencies =
       inheritTags === false ? undefined : new Dependencies(reads, inheritTags === true)
-    let isOver = false
-    let hasBegun = false
-    return new Promise<T>((resolve, reject) => {
-      const ending = <A>(settle: (outcome: A) => void) => (outcome: A): void => {
-        if (isOver) return
-        isOver = true
-        clock.clearTimeout(timer)
-        if (this.abortedWith !== undefined) abortedRuns.delete(fail)
-        dependencies?.end(settle === reject)
-        cycles.end(watched, this.abortedWith instanceof TimeoutError)
-        const ms = clock.now() - this.begunAt
-        this.took = ms / this.keys.length
-        if (settle !== reject) this.group.times.took(ms)
-        settle(outcome)
+    const { promise, resolve, reject } = Promise.withResolvers<T>()
+    const state = { isOver: false, hasBegun: false }
+    const end = (hasFailed: boolean, outcome: unknown): void => {
+      if (state.isOver) return
+      state.isOver = true
+      clock.clearTimeout(timer)
+      if (this.abortedWith !== undefined) abortedRuns.delete(fail)
+      dependencies?.end(hasFailed)
+      cycles.end(watched, this.abortedWith instanceof TimeoutError)
+      const ms = clock.now() - this.begunAt
+      this.took = ms / this.keys.length
+      if (hasFailed) reject(outcome)
+      else {
+        this.group.times.took(ms)
+        resolve(outcome as T)
       }
-      const fail = ending(reject)
-      const abort = (reason: Error): Error => {
-        // the signal's listeners are the loader's code, so they run outside any caller's async context
-        if (this.controller !== undefined) outside(() => this.controller?.abort(reason))
-        return reason
+    }
+    const fail = (err: unknown): void => { end(true, err) }
+    const timer = clock.setTimeout(() => {
+      if (onOverdue !== undefined && this.abortedWith === undefined) {
+        cycles.end(undefined, true)
+        onOverdue()
+      } else {
+        this.abort(this.abortedWith ?? new TimeoutError(`the loader did not settle within ${loadTimeout} ms`))
+        fail(this.abortedWith)
       }
-      const timer = clock.setTimeout(() => {
-        if (onOverdue !== undefined && this.abortedWith === undefined) {
-          cycles.end(undefined, true)
-          onOverdue()
-        } else fail(abort(this.abortedWith ??= new TimeoutError(`the loader did not settle within ${loadTimeout} ms`)))
-      }, loadTimeout)
-      this.callers.whenAborted(reason => {
-        abort(this.abortedWith = reason)
-        if (!hasBegun) fail(reason)
-        else if (!isOver) abortedRuns.add(fail)
-      })
-      const succeed = (result: T): void => {
-        if (this.abortedWith === undefined) ending(resolve)(result)
-        else fail(this.abortedWith)
-      }
-      try {
-        if (isOver) return
-        hasBegun = true
-        // Promise.resolve() guards against a foreign thenable, which may call back more than once
-        recording(dependencies, () => Promise.resolve(cycles.runIn(watched, loader))).then(succeed, fail)
-      } catch (err) {
-        fail(err)
-      }
+    }, loadTimeout)
+    this.callers.whenAborted(reason => {
+      this.abort(reason)
+      if (!state.hasBegun) fail(reason)
+      else if (!state.isOver) abortedRuns.add(fail)
     })
+    if (state.isOver) return promise
+    state.hasBegun = true
+    try {
+      // Promise.resolve() guards against a foreign thenable, which may call back more than once
+      recording(dependencies, () => Promise.resolve(cycles.runIn(watched, loader)))
+        .then(result => { end(this.abortedWith !== undefined, this.abortedWith ?? result) }, fail)
+    } catch (err) {
+      fail(err)
+    }
+    return promise
+  }
+
+  private abort (reason: Error): void {
+    this.abortedWith = reason
+    // the signal's listeners are the loader's code, so they run outside any caller's async context
+    if (this.controller !== undefined) outside(() => this.controller?.abort(reason))
   }
 
   /** @throws CodecError | ValueTooLargeError; LoadError if the loader has returned an error for the key */

@@ -25,8 +25,7 @@ export function grant<V> (
   flight.source = mode === 'lock' ? 'lock' : 'turn'
   flight.holder = asker
   flight.holderSince = request.since ?? now
-  // the load goes on when all others have left
-  flight.join(() => {})
+  flight.keepGoing()
   flight.callers++
   times.evicted.loaded(key, now)
   const release: Turn['release'] = failure => {

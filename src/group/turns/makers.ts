@@ -3,11 +3,12 @@
 
 import { LoadError, isAnswer } from '../../base/errors.ts'
 import { inNextRound, type Clock } from '../../util/clock.ts'
-import { NOTHING, resultOf, type FlightResult } from '../flights.ts'
+import { NOTHING, type FlightResult, type OnResult } from '../flights.ts'
 import { findVariant } from '../gets/find-cached.ts'
 import { RunFlight } from '../loads/load-flight.ts'
 import { isForAnother, noteThrown } from './read-once.ts'
 import { fetchPrevious, fetchStale } from './stale-values.ts'
+import type { MadeValue } from '../../rpc/messages/read.ts'
 import type { Turn } from '../../rpc/turns.ts'
 import type { GetFlight } from '../gets/get-flight.ts'
 import type { GroupState } from '../group-state.ts'
@@ -125,39 +126,40 @@ export class Makers<V> {
     const { make, ttl, tags } = maker as Taker<V>
     const { grantor, hasStale } = turn
     const isClosure = make !== undefined && maker.isCall !== true
-    const state = { isTried: false }
-    const begin = (): void => {
-      state.isTried = true
-      // callers at any member may wait for the value, so the run goes on when those of this process have left
-      run.join(() => {})
-    }
     const takesPrevious = !group.isMemoized && (isClosure || settings.load !== undefined)
     const previous = takesPrevious && hasStale && grantor !== undefined
       ? await fetchPrevious(group, grantor, run)
       : undefined
-    let made
-    try {
-      made = await resultOf(done => {
-        run.whenAborted(reason => { done(undefined, reason) })
-        if (run.isOver) return
-        const task = { flight: run, reason: { isKnown: hasStale }, enter, previous, done }
-        if (make === undefined) {
-          begin()
-          loader.load(task)
-          return
-        }
-        const onOverdue = (): void => {
+    const onOverdue = make === undefined || !group.outlastsTimeout
+      ? undefined
+      : (): void => {
           run.isOverdue = true
           turn.onOverdue()
           run.settle(undefined, new Overdue(candidate, run))
         }
-        loader.make(group.outlastsTimeout ? { ...task, onOverdue } : task, context => {
-          begin()
+    const state = { isTried: false }
+    let made
+    try {
+      made = await new Promise<FlightResult>((resolve, reject) => {
+        run.whenAborted(reject)
+        if (run.isOver) return
+        // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- passed on as it was thrown
+        const done: OnResult = (result, err) => { if (result === undefined) reject(err); else resolve(result) }
+        const task = { flight: run, reason: { isKnown: hasStale }, enter, previous, done, onOverdue }
+        // callers at any member may wait for the value, so a run that has begun outlasts those of this process
+        if (make === undefined) {
+          run.keepGoing()
+          loader.load(task)
+          return
+        }
+        loader.make(task, context => {
+          state.isTried = true
+          run.keepGoing()
           return make(context, () => { run.isUnshared = run.isDetached = true })
         }, { ttl, tags })
       })
     } catch (err) {
-      if (make !== undefined && state.isTried) noteThrown(maker, err)
+      if (state.isTried) noteThrown(maker, err)
       if ((run.isOver && !run.isOverdue) || run.isUnshared) {
         turn.release()
         run.settle(undefined, new Unshared(candidate, undefined, err))
@@ -186,7 +188,8 @@ export class Makers<V> {
   }
 
   private settle (turn: Turn, made: FlightResult): ReturnType<Turn['settle']> {
-    return turn.settle(Object.assign(made, { format: this.group.encoder.formatOf(made.bytes) }))
+    made.format = this.group.encoder.formatOf(made.bytes)
+    return turn.settle(made as FlightResult & MadeValue)
   }
 
   /**

@@ -1,13 +1,13 @@
 import { expect } from 'chai'
-import { Flight, Flights, NOTHING, resultOf } from '../../../src/group/flights.ts'
+import { Flight, Flights, NOTHING } from '../../../src/group/flights.ts'
 import { Cancellation } from '../../../src/util/cancellation.ts'
-import { rejection } from '../../support/thrown.ts'
 import { FlightLog } from '../../../src/invalidation/flight-log.ts'
 
 const flightLog = new FlightLog()
 const RULES = { name: 'g', flightLog, presumedSources: () => [], budget: { bytes: 0 }, isBypassed: false }
 
-const failureOf = (flight: Flight): Promise<Error> => rejection(resultOf(done => { flight.join(done) }))
+const failureOf = (flight: Flight): Promise<Error> =>
+  new Promise(resolve => { flight.join((_result, err) => { resolve(err as Error) }) })
 
 describe('the single-flight table', () => {
   let flights: Flights
