@@ -5,6 +5,7 @@ import { groupDependency, groupId, keyDependency } from '../base/dependencies.ts
 import { LoadError } from '../base/errors.ts'
 import { lifetime, tagsOption } from '../base/validation.ts'
 import { plainKey } from '../base/variants.ts'
+import { listOf } from '../base/packed-tags.ts'
 import { findCached } from '../group/gets/find-cached.ts'
 import { currentDependencies, hasTags, noteRead, recording } from '../group/tags/dependencies.ts'
 import { BRIEF_TTL } from '../group/tags/lifetime.ts'
@@ -94,8 +95,8 @@ export function runUncached<V> (
 
 /** A value that the write itself has set counts as untouched, although it depends on the other spellings of its key. */
 function isUntouchedByWrite<V> (group: GroupState<V>, key: string, { bytes, tags }: Content): boolean {
-  if (group.host.written?.hasSet(group.name, key, bytes) === true) return !hasTags(tags)
-  return !isTouchedByWrite(group, group.name, key, tags)
+  if (group.host.written?.hasSet(group.name, key, bytes) === true) return !hasTags(listOf(tags))
+  return !isTouchedByWrite(group, group.name, key, listOf(tags))
 }
 
 /**

@@ -104,6 +104,11 @@ export function isDependency (tag: string): boolean {
   return tag.charCodeAt(0) === MARK_CODE
 }
 
+/** Whether a text that is made of tags may have a dependency among them. */
+export function hasDependency (text: string): boolean {
+  return text.includes(MARK)
+}
+
 /** @returns undefined for an ordinary tag */
 export function kindOf (tag: string): DependencyKind | undefined {
   if (!isDependency(tag)) return undefined

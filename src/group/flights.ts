@@ -7,6 +7,7 @@
 import { AbortError } from '@libp2p/interface'
 import { COST, type CallBudget } from '../base/call-budget.ts'
 import { isExpiry, type Removal } from '../base/removal.ts'
+import { listOf, type Tags } from '../base/packed-tags.ts'
 import { Cancellation, type Abortable } from '../util/cancellation.ts'
 import { ANY_TAG } from '../util/reserved-tags.ts'
 import type { FlightLog, Judgement } from '../invalidation/flight-log.ts'
@@ -106,20 +107,21 @@ export class Flight<Kind extends string = string> extends Cancellation {
   }
 
   /** @param tags - undefined = there is no result, which counts as having any tag, and the group's known sources */
-  private judge (tags: readonly string[] | undefined): Judgement | undefined {
+  private judge (tags: Tags | undefined): Judgement | undefined {
     const { rules } = this.table
     if (rules.flightLog.isQuietSince(this.position)) return undefined
-    return rules.flightLog.judge(rules.name, tags ?? [ANY_TAG, ...rules.presumedSources(this.key)], this.position)
+    const names = listOf(tags ?? [ANY_TAG, ...rules.presumedSources(this.key)])
+    return rules.flightLog.judge(rules.name, names, this.position)
   }
 
   /** What the removals so far mean for a result with these tags. */
-  fateOf (tags: readonly string[]): 'fresh' | 'stale' | 'removed' {
+  fateOf (tags: Tags): 'fresh' | 'stale' | 'removed' {
     if (this.isDetached || this.isBarred) return 'removed'
     return this.judge(tags)?.effect ?? (this.isExpired ? 'stale' : 'fresh')
   }
 
   /** Whether a result with these tags may be kept as a fresh value. */
-  mayKeep (tags: readonly string[]): boolean {
+  mayKeep (tags: Tags): boolean {
     return this.fateOf(tags) === 'fresh'
   }
 
@@ -137,7 +139,7 @@ export class Flight<Kind extends string = string> extends Cancellation {
     return (this.outdatedFrom ??= this.judge(this.namesOf(result, err))?.from ?? Infinity) < arrival
   }
 
-  private namesOf (result: FlightResult | undefined, err: unknown): readonly string[] {
+  private namesOf (result: FlightResult | undefined, err: unknown): Tags {
     const { rules } = this.table
     if (result === undefined) return [ANY_TAG, ...rules.presumedSources(this.key, err)]
     if (err !== undefined) return [...result.tags, ...rules.presumedSources(this.key, err)]

@@ -3,6 +3,7 @@
 
 import { groupId, kindOf, sourceOf, versionDependency, versionOf } from '../base/dependencies.ts'
 import { isVariant, suffixOf, variantOf } from '../base/variants.ts'
+import { PackedTags, type Tags } from '../base/packed-tags.ts'
 import { DEFAULT_TTL, UNSET_TTL } from '../util/constants.ts'
 import { hash32 } from '../util/hash32.ts'
 import type { GroupMemory } from '../memory/group-memory.ts'
@@ -137,7 +138,8 @@ export class Versions {
    * @param canMake - the reader has a closure or a function for the value
    * @returns undefined if the reader may use a value with these tags; else the key that it gets instead
    */
-  variantFor (key: string, tags: readonly string[], canMake: boolean): string | undefined {
+  variantFor (key: string, all: Tags, canMake: boolean): string | undefined {
+    const tags = all instanceof PackedTags ? all.versions : all
     const { own } = this
     const group = this.#group
     if (tags.length === 0 || (tags.length === 1 && tags[0] === (own ?? this.#unversioned))) return undefined

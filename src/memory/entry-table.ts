@@ -15,6 +15,7 @@ import { OFFSET_MASK, allocatedBytes } from './arena.ts'
 import { ColumnGrower, FIRST_SLOTS } from './column-grower.ts'
 import { heapColumn, setIn } from './heap-column.ts'
 import { TagIndex, WIDE_LETTER, tagsCost } from './tag-index.ts'
+import type { Tags } from '../base/packed-tags.ts'
 import type { DecodedValue } from './decoded-value.ts'
 import type { Lease } from './lease.ts'
 import type { NodeMemory } from './node-memory.ts'
@@ -76,7 +77,7 @@ export function readKey (bytes: Buffer, at: number, form: number): string {
  *
  *     allocation of key and value + ENTRY_BYTES + cost of the tags
  */
-export function entryCost (keyForm: number, length: number, tags: readonly string[]): number {
+export function entryCost (keyForm: number, length: number, tags: Tags): number {
   return allocatedBytes((keyForm >>> 1) + length) + ENTRY_BYTES + tagsCost(tags)
 }
 
@@ -265,7 +266,7 @@ export class EntryTable<V> {
     hash: number,
     keyForm: number,
     length: number,
-    tags: readonly string[],
+    tags: Tags,
     cost: number
   ): number {
     // first, because it throws if the process is out of memory

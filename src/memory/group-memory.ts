@@ -177,7 +177,7 @@ export class GroupMemory<V> {
     if (slot === NONE) return undefined
     const table = this.table
     const ttl = Math.max(0, (table.freshUntil[slot] as number) - now)
-    const tags = table.tags.tagsOf(slot)
+    const tags = table.tags.packedTagsOf(slot)
     // a copy depends on the lease of its owner
     const mayKeep = table.lease[slot] === undefined
     const isPopular = mayKeep && this.stamp(slot, now)

@@ -5,9 +5,9 @@
 // each entry. Versions are never looked up, and are read at each hit, so they are in lists that entries share.
 // So are long lists of inherited tags; see bundle-index.ts.
 
-import { kindAndSourceOf, kindOf, sourceOf } from '../base/dependencies.ts'
-import { joinTags, splitTags } from '../base/tag-bundles.ts'
-import { hash32 } from '../util/hash32.ts'
+import { hasDependency, kindAndSourceOf, kindOf, sourceOf } from '../base/dependencies.ts'
+import { MIN_PACKED, PackedTags, hasTag, hashOfTag, type Tags } from '../base/packed-tags.ts'
+import { joinTags, splitTags, type Bundle } from '../base/tag-bundles.ts'
 import { dropOldest } from '../util/limits.ts'
 import { BundleIndex, MEMBER_BYTES } from './bundle-index.ts'
 import { heapColumn, setIn } from './heap-column.ts'
@@ -36,27 +36,32 @@ const VERSION_BYTES = HEAP_FACTOR * 8
 /** A larger table is freed when its last posting goes. */
 const MAX_IDLE_POSTINGS = 4_096
 const MAX_VERSION_LISTS = 1_024
-/** Secret, so that tags cannot be chosen to fall into one bucket. */
-const SEED = Math.random() * 2 ** 32 | 0
+/** Odd and secret, so that tags with different hashes cannot be chosen to fall into one bucket. */
+const MULTIPLIER = Math.random() * 2 ** 32 | 1
 
 /** Bytes of process memory that the tags of an entry take, without the bundles that it shares. */
-export function tagsCost (all: readonly string[]): number {
+export function tagsCost (all: Tags): number {
+  if (all instanceof PackedTags) {
+    const { text, hashes, versions } = all
+    return textCost(hashes.length, text.length - 1, WIDE_LETTER.test(text)) + versions.length * VERSION_BYTES
+  }
   const { loose: tags, bundles } = splitTags(all)
-  let cost = 0
   let versions = 0
   let characters = 0
-  let width = 1
+  let isWide = false
   for (const tag of tags) {
     if (kindOf(tag) === 'version') versions++
     else {
-      cost += POSTING_BYTES
       // with its quotes and a comma
       characters += tag.length + 3
-      if (WIDE_LETTER.test(tag)) width = 2
+      isWide ||= WIDE_LETTER.test(tag)
     }
   }
-  const shared = versions * VERSION_BYTES + bundles.length * MEMBER_BYTES
-  return (cost > 0 ? cost + TEXT_BYTES + HEAP_FACTOR * width * characters : 0) + shared
+  return textCost(tags.length - versions, characters, isWide) + versions * VERSION_BYTES + bundles.length * MEMBER_BYTES
+}
+
+function textCost (tags: number, characters: number, isWide: boolean): number {
+  return tags === 0 ? 0 : tags * POSTING_BYTES + TEXT_BYTES + HEAP_FACTOR * (isWide ? 2 : 1) * characters
 }
 
 export class TagIndex {
@@ -89,15 +94,28 @@ export class TagIndex {
   }
 
   /** What an entry with these tags would add to {@link sharedBytes}. */
-  sharedCostOf (tags: readonly string[]): number {
+  sharedCostOf (tags: Tags): number {
     let cost = 0
-    for (const bundle of splitTags(tags).bundles) cost += this.#bundleIndex().costOfNew(bundle)
+    for (const bundle of bundlesAmong(tags)) cost += this.#bundleIndex().costOfNew(bundle)
     return cost
   }
 
   tagsOf (slot: number): readonly string[] {
     const bundles = this.#bundles?.bundlesOf(slot)
     return bundles === undefined ? this.#looseTagsOf(slot) : joinTags(this.#looseTagsOf(slot), bundles)
+  }
+
+  /** As {@link tagsOf}, without parsing a long list. */
+  packedTagsOf (slot: number): Tags {
+    const text = this.#texts[slot]
+    if (text === undefined || this.#bundles?.bundlesOf(slot) !== undefined) return this.tagsOf(slot)
+    const cells = this.#cells
+    const hashes: number[] = []
+    for (let at = this.#firsts[slot] as number; at !== 0; at = cells[at * WIDTH + SIBLING] as number) {
+      hashes.push(cells[at * WIDTH + HASH] as number)
+    }
+    if (hashes.length < MIN_PACKED) return this.#looseTagsOf(slot)
+    return new PackedTags(text, hashes, this.versions[slot] ?? NO_TAGS)
   }
 
   #looseTagsOf (slot: number): readonly string[] {
@@ -125,7 +143,7 @@ export class TagIndex {
   }
 
   #hasLoose (slot: number, tag: string): boolean {
-    return this.#texts[slot]?.includes(JSON.stringify(tag)) === true
+    return hasTag(this.#texts[slot] ?? '', tag)
   }
 
   /** The entries that have a tag other than a version. Those that have it in no bundle come first, oldest first. */
@@ -139,38 +157,45 @@ export class TagIndex {
     const slots: number[] = []
     if (this.size === 0) return slots
     const cells = this.#cells
-    const hash = hash32(tag, SEED) | 0
+    const hash = hashOfTag(tag)
+    let checked = 0
     for (let at = this.#buckets[this.#bucketOf(hash)] as number; at !== 0; at = cells[at * WIDTH + NEXT] as number) {
       const slot = cells[at * WIDTH + SLOT] as number
-      if (cells[at * WIDTH + HASH] === hash && slot !== slots.at(-1) && this.#hasLoose(slot, tag)) slots.push(slot)
+      if (cells[at * WIDTH + HASH] === hash && slot !== checked && this.#hasLoose(checked = slot, tag)) slots.push(slot)
     }
     return slots.reverse()
   }
 
-  add (slot: number, all: readonly string[]): void {
-    const tags: string[] = []
-    const versions: string[] = []
-    const { loose, bundles } = splitTags(all)
+  add (slot: number, all: Tags): void {
+    const bundles = bundlesAmong(all)
     if (bundles.length > 0) this.#bundleIndex().add(slot, bundles)
-    for (const tag of loose) (kindOf(tag) === 'version' ? versions : tags).push(tag)
+    const tags = all instanceof PackedTags ? all : PackedTags.from(splitTags(all).loose)
+    const { text, hashes, versions } = tags
     if (versions.length > 0) setIn(this.versions, slot, this.#shared(versions))
-    if (tags.length === 0) return
-    setIn(this.#texts, slot, JSON.stringify(tags))
+    if (hashes.length === 0) return
+    setIn(this.#texts, slot, text)
     if (slot >= this.#firsts.length) this.#firsts = grown(this.#firsts, 2 * slot)
     let sibling = 0
-    let reported: string | undefined
-    for (const tag of tags) {
+    for (const hash of hashes) {
       const at = this.#allocate()
-      this.#cells[at * WIDTH + HASH] = hash32(tag, SEED)
+      this.#cells[at * WIDTH + HASH] = hash
       this.#cells[at * WIDTH + SLOT] = slot
       this.#cells[at * WIDTH + SIBLING] = sibling
       this.#link(sibling = at)
-      if ((reported !== undefined && tag.startsWith(reported)) || sourceOf(tag) === undefined) continue
+    }
+    this.#firsts[slot] = sibling
+    this.size += hashes.length
+    if (hasDependency(text)) this.#reportSources(tags.list)
+  }
+
+  #reportSources (tags: readonly string[]): void {
+    let reported: string | undefined
+    for (const tag of tags) {
+      if (reported !== undefined && tag.startsWith(reported)) continue
+      if (kindOf(tag) === 'version' || sourceOf(tag) === undefined) continue
       reported = kindAndSourceOf(tag)
       this.onSource?.(tag)
     }
-    this.#firsts[slot] = sibling
-    this.size += tags.length
   }
 
   delete (slot: number): void {
@@ -242,8 +267,12 @@ export class TagIndex {
   }
 
   #bucketOf (hash: number): number {
-    return hash & (this.#buckets.length - 1)
+    return Math.imul(hash, MULTIPLIER) >>> Math.clz32(this.#buckets.length - 1)
   }
+}
+
+function bundlesAmong (tags: Tags): readonly Bundle[] {
+  return tags instanceof PackedTags ? [] : splitTags(tags).bundles
 }
 
 function grown (numbers: Int32Array, length: number): Int32Array<ArrayBuffer> {

@@ -1,5 +1,6 @@
 // What the users of a GroupMemory give it, and get from it.
 
+import type { Tags } from '../base/packed-tags.ts'
 import type { Codec, StaleFor } from '../base/types/group.ts'
 import type { Clone } from './decoded-value.ts'
 import type { Role } from './entry-table.ts'
@@ -28,7 +29,7 @@ export interface Content {
   bytes: Uint8Array
   /** Milliseconds for which it is fresh; Infinity = forever. */
   ttl: number
-  tags: readonly string[]
+  tags: Tags
   /** Milliseconds that it took to load; absent = it was not loaded here. */
   took?: number
   /** Milliseconds since it was loaded. @default 0 */
@@ -37,6 +38,7 @@ export interface Content {
 
 /** What the memory knows of a value. A stale one has a `ttl` of 0. */
 export interface Description extends Omit<Content, 'bytes'> {
+  tags: readonly string[]
   age: number
   /** The time that is left at the owner, if this is a copy that expires earlier. */
   ownersTtl: number | undefined

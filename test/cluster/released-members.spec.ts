@@ -102,6 +102,21 @@ describe('members of the last release and of today', function () {
     }
   })
 
+  it('share values with long lists of tags, whichever of them loads, owns and reads them', async () => {
+    const members = [await join('released', 'a'), await join('new', 'b'), await join('new', 'c')] as const
+    const ids = KEYS.slice(0, 30)
+    const tags = (_: number, id: string): string[] => Array.from({ length: 20 }, (_, i) => `${id}:${i}`)
+    let runs = 0
+    const lists = members.map(({ node }) => node.memoize('list', (_id: string) => ++runs, { tags, version: '1' }))
+    await until(() => lists.every(({ group }) => new Set(KEYS.map(key => group.owner(key).name)).size === 3))
+    for (const [i, first] of lists.entries()) {
+      const values = await Promise.all(ids.map(id => first(id)))
+      for (const list of lists) expect(await Promise.all(ids.map(id => list(id)))).to.deep.equal(values)
+      expect(runs).to.equal((i + 1) * ids.length)
+      await members[i]?.node.removeByTag(ids.map(id => `${id}:19`))
+    }
+  })
+
   it('remove a value whose tags are too many by any of them', async () => {
     const members = [await join('released', 'a'), await join('new', 'b')] as const
     let version = 1

@@ -1,6 +1,7 @@
 // How many tags a value may have, and what they may contain.
 
 import { expect } from 'chai'
+import { hashOfTag } from '../../src/base/packed-tags.ts'
 import { memoizeAll } from '../support/memoized.ts'
 import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
 import { sleep } from '../support/virtual-time.ts'
@@ -52,6 +53,32 @@ describe('the tags of a value', () => {
       expect(await c.getMany(keys)).to.deep.equal([undefined, undefined])
     })
   }
+
+  for (const count of [1, 100]) {
+    it(`may collide with another tag in the index, whose removal drops nothing, among ${count}`, async () => {
+      const [tag, other] = ['item:10988', 'item:15974']
+      expect(hashOfTag(tag)).to.equal(hashOfTag(other))
+      const cluster = await sharedCluster('a', 'b', 'c')
+      const { a, b, c } = await cluster.group(tagging([...tagsOf(count), tag, `"${other}`]))
+      const key = cluster.key('b')
+      expect([await a.get(key), await c.get(key)]).to.deep.equal([1, 1])
+      await c.removeByTag(other)
+      expect([a, b, c].map(group => group.peek(key))).to.deep.equal([1, 1, 1])
+      await c.removeByTag(tag)
+      expect([a, b, c].map(group => group.peek(key))).to.deep.equal([undefined, undefined, undefined])
+    })
+  }
+
+  it('are inherited from a long list that another member has made', async () => {
+    const cluster = await sharedCluster('a', 'b', 'c')
+    const lists = await cluster.group(tagging([...tagsOf(100), 'größe:日']))
+    const key = cluster.key('b')
+    const pages = await cluster.group<number>({ load: () => lists.c.get(key), inheritTags: true })
+    await lists.a.get(key)
+    expect(await pages.c.get('page')).to.equal(1)
+    await cluster.member('a').removeByTag('größe:日')
+    expect(await pages.c.get('page')).to.equal(2)
+  })
 
   it('may be more than 1,024: it is cached until any tag is removed, and one warning says why', async () => {
     const [cluster, tags] = [await sharedCluster('a', 'b', 'c'), tagsOf(1_025)]

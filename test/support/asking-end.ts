@@ -43,7 +43,7 @@ export function startAskingEnd (timeout = TIMEOUT, stream = new FakeStream()): A
 }
 
 /** A value of these bytes with nothing special about it. */
-export function plain (bytes: Uint8Array, ttl = Infinity): Value {
+export function plain (bytes: Uint8Array, ttl = Infinity): Value & { tags: string[] } {
   return { bytes, ttl, tags: [], format: 'messagepack', mayKeep: false, isPopular: false }
 }
 

@@ -2,6 +2,7 @@
 
 import { GroupNotFoundError } from '../../base/errors.ts'
 import { isValidKey } from '../../base/validation.ts'
+import { listOf } from '../../base/packed-tags.ts'
 import type { Content } from '../../memory/types.ts'
 import type { FlightResult } from '../flights.ts'
 import type { GroupState } from '../group-state.ts'
@@ -51,7 +52,7 @@ export async function findAnyVersion<V> (group: GroupState<V>, key: string): Pro
   try {
     const value = await peers.network.peer(owner).fetch(name, key, 'cached get', { timeout: LOOK_UP_TIMEOUT })
     const isFresh = value !== undefined && value.ttl > 0 && !group.hasExpired(value)
-    const isCurrent = isFresh && earlier?.untilApplied(owner, name, key, value.tags) === undefined
+    const isCurrent = isFresh && earlier?.untilApplied(owner, name, key, listOf(value.tags)) === undefined
     return isCurrent && encoder.isReadable(value.format, value.bytes) ? value : undefined
   } catch (err) {
     host.log('the owner did not say whether it has a value - %e', err)

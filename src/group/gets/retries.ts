@@ -10,6 +10,7 @@
 import {
   GroupNotFoundError, OwnerUnreachableError, PeerUnreachableError, isAnswer, isLoadFailure
 } from '../../base/errors.ts'
+import { listOf, type Tags } from '../../base/packed-tags.ts'
 import { MAX_ASKED, VERDICTS_WITHIN } from '../../util/constants.ts'
 import { NOTHING } from '../flights.ts'
 import { NO_TURN } from '../turns/makers.ts'
@@ -96,7 +97,7 @@ export class Retries<V> {
   }
 
   /** Asks a member again if its answer may be older than a removal of this process. @returns whether it does */
-  repeatsIfOld (flight: GetFlight, attempt: GetAttempt, tags: readonly string[]): boolean {
+  repeatsIfOld (flight: GetFlight, attempt: GetAttempt, tags: Tags): boolean {
     const current = this.untilCurrent(flight, attempt.member, tags)
     if (current === undefined) return false
     flight.offer?.answered()
@@ -254,9 +255,9 @@ export class Retries<V> {
    * Checks whether a member's answer may be older than a removal that this process had called before the get.
    * @returns undefined if not; else a promise that resolves when the member should be asked again
    */
-  private untilCurrent (flight: GetFlight, member: string, tags: readonly string[]): Promise<unknown> | undefined {
+  private untilCurrent (flight: GetFlight, member: string, tags: Tags): Promise<unknown> | undefined {
     const { group } = this
-    const applied = flight.earlierRemovals?.untilApplied(member, group.name, flight.key, tags)
+    const applied = flight.earlierRemovals?.untilApplied(member, group.name, flight.key, listOf(tags))
     // if the member stalls, ask it again at once: that request will be hedged
     return applied && group.hedging.unlessStalled(member, applied).then(earlier => {
       if (earlier !== 'stalled') flight.earlierRemovals = earlier

@@ -5,6 +5,7 @@ import { COST } from '../../base/call-budget.ts'
 import { deadlineDependency, withoutDependencies } from '../../base/dependencies.ts'
 import { LoadError, rootCauseOf, show } from '../../base/errors.ts'
 import { plainKey } from '../../base/variants.ts'
+import { packIfLong } from '../../base/packed-tags.ts'
 import { DEFAULT_TTL, UNSET_TTL } from '../../util/constants.ts'
 import { outside } from '../../util/outside.ts'
 import { BRIEF_TAG } from '../../util/reserved-tags.ts'
@@ -182,7 +183,7 @@ export class LoadRun<V> {
     }
     if (!isShared) return { bytes, ttl: 0, tags, isUncacheable: true, unshared: { value: row.value, ttl } }
     const decoded = encoder.decodesToItself(row.value) ? row.value : undefined
-    return { bytes, ttl, tags, took: this.took, isUncacheable, id: 0, decoded }
+    return { bytes, ttl, tags: packIfLong(tags), took: this.took, isUncacheable, id: 0, decoded }
   }
 
   /** The tags and dependencies that a key's value would have had, as far as they are known although it has failed. */

@@ -8,6 +8,7 @@ import { LoadError } from '../../base/errors.ts'
 import { isShortForm } from '../../base/long-keys.ts'
 import { lifetime, tagsOption } from '../../base/validation.ts'
 import { plainKey, suffixOf } from '../../base/variants.ts'
+import { listOf } from '../../base/packed-tags.ts'
 import { MISS } from '../../memory/group-memory.ts'
 import { inNextRound } from '../../util/clock.ts'
 import { MAX_KEY_BYTES } from '../../util/constants.ts'
@@ -105,7 +106,7 @@ export class Loader<V> {
         const entry = task.previous?.() ??
           (run.isNew ? undefined : group.memory.peek(key, group.clock.now(), 'expired'))
         // a value whose sources have ended has to be built again, even if its own data in the database is unchanged
-        if (entry === undefined || entry.tags.some(endsWithSources)) return make(context)
+        if (entry === undefined || listOf(entry.tags).some(endsWithSources)) return make(context)
         if (group.versions.variantFor(key, entry.tags, true) !== undefined) return make(context)
         let decoded: V | typeof MISS | undefined
         run.findExpired = () => {
@@ -114,7 +115,7 @@ export class Loader<V> {
           return {
             age: entry.age,
             get value () {
-              run.reuse(row, entry.tags)
+              run.reuse(row, listOf(entry.tags))
               return value
             }
           }

@@ -5,6 +5,7 @@
 //   be built again whenever one of them expires.
 
 import { deadlineDependency, deadlineOf, kindOf } from '../../base/dependencies.ts'
+import { listOf, type Tags } from '../../base/packed-tags.ts'
 import { UNSET_TTL } from '../../util/constants.ts'
 import { BRIEF_TAG } from '../../util/reserved-tags.ts'
 import { warnOfShortenedTtl } from '../loads/loader-warnings.ts'
@@ -24,7 +25,7 @@ export function jittered (ttl: number, random: number): number {
 
 /** A value as it was read. With a `ttl` of 0 it is stale if it has an age, and was not cached otherwise. */
 export interface ReadValue {
-  readonly tags: readonly string[]
+  readonly tags: Tags
   readonly ttl?: number | undefined
   readonly age?: number | undefined
   /** See {@link Description.ownersTtl}. */
@@ -50,7 +51,7 @@ export class Lifetime {
     const whole = left >= UNSET_TTL ? Infinity : left + (age ?? 0)
     let isSet = isResult !== true && ttl > 0 && !group.hasUnversionedResults
     // a result that was shortened itself has had its own warning
-    let isShortened = tags[0] === BRIEF_TAG
+    let isShortened = listOf(tags)[0] === BRIEF_TAG
     for (const tag of tags) {
       const kind = kindOf(tag)
       if (kind === 'version') isSet = false

@@ -1,5 +1,6 @@
 // What one member asks another one for.
 
+import type { Tags } from '../../base/packed-tags.ts'
 import type { Lease } from '../../memory/lease.ts'
 
 /**
@@ -75,7 +76,7 @@ export interface Value {
   bytes: Uint8Array
   /** Milliseconds for which it is fresh; Infinity = as long as one likes; 0 = not any more. */
   ttl: number
-  tags: readonly string[]
+  tags: Tags
   /** The codec's format; '' = the codec has no name. */
   format: string
   /** The answerer is the owner in its own view, so it notifies the asker of removals: a copy may be kept. */

@@ -33,6 +33,13 @@ export class FieldReader {
     return this.frame.readDoubleBE(this.take(8))
   }
 
+  i32s (count: number): number[] {
+    const view = new DataView(this.frame.buffer, this.frame.byteOffset + this.take(4 * count))
+    const numbers = new Array<number>(count)
+    for (let i = 0; i < count; i++) numbers[i] = view.getInt32(4 * i)
+    return numbers
+  }
+
   /** A text behind its length in 8 bits. */
   shortText (): string {
     const length = this.u8()
@@ -50,6 +57,11 @@ export class FieldReader {
   /** A text behind its length in 16 bits. */
   text (): string {
     return this.decodeText(this.u16())
+  }
+
+  /** A text behind its length in 32 bits. */
+  longText (): string {
+    return this.decodeText(this.u32())
   }
 
   restAsText (): string {

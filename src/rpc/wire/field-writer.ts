@@ -54,6 +54,14 @@ export class FieldWriter {
     return this
   }
 
+  i32s (values: readonly number[]): this {
+    this.reserve(4 * values.length)
+    const view = new DataView(this.buffer.buffer, this.buffer.byteOffset + this.end)
+    for (let i = 0; i < values.length; i++) view.setInt32(4 * i, values[i] as number)
+    this.end += 4 * values.length
+    return this
+  }
+
   /** A text behind its length in 8 bits. @throws RangeError when it is longer than that can say */
   shortText (text: string): this {
     this.reserve(1 + text.length * 3)
@@ -67,6 +75,14 @@ export class FieldWriter {
     this.reserve(2 + text.length * 3)
     const bytes = this.write(text, this.end + 2)
     this.end = this.buffer.writeUInt16BE(bytes, this.end) + bytes
+    return this
+  }
+
+  /** A text behind its length in 32 bits. */
+  longText (text: string): this {
+    this.reserve(4 + text.length * 3)
+    const bytes = this.write(text, this.end + 4)
+    this.end = this.buffer.writeUInt32BE(bytes, this.end) + bytes
     return this
   }
 

@@ -6,12 +6,13 @@ import {
 } from '../../util/constants.ts'
 import {
   ASKS, DETAILED, Flag, FrameType, HEAD_BYTES, LENGTH_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, VALUE_HEAD_BYTES,
-  FIELD_FLAGS, ttlCode, writeKeys, writeTags, type Failure
+  FIELD_FLAGS, ttlCode, writeKeys, type Failure
 } from './frames.ts'
 import { ByteBudget } from './byte-budget.ts'
 import { FieldWriter } from './field-writer.ts'
 import { LongFrames } from './long-frames.ts'
 import { cutText } from './remote-failure.ts'
+import { writeTags } from './tags.ts'
 import type { Carrier } from '../../base/tracing.ts'
 import type { Ask, Value } from './ask.ts'
 

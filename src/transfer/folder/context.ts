@@ -8,7 +8,10 @@ import type { Ticket } from '../../base/removal.ts'
 import type { Content } from '../../memory/types.ts'
 import type { Clock } from '../../util/clock.ts'
 
-export interface SavedValue extends Required<Omit<Content, 'took'>> { readonly key: string }
+export interface SavedValue extends Required<Omit<Content, 'took'>> {
+  readonly key: string
+  readonly tags: readonly string[]
+}
 
 export interface SavedValuesInit extends Pick<PeersSeenInit, 'isDead'> {
   /** The peer id of this process. */

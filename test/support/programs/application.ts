@@ -1,6 +1,7 @@
 // The application that each process of a generated program runs: cached rows, and the pages of pages.ts.
 // Its methods make a call of the public API, and record it in the history.
 
+import { MIN_PACKED } from '../../../src/base/packed-tags.ts'
 import { sleep } from '../virtual-time.ts'
 import { PAGES, tenants, transactions, type PageName } from './pages.ts'
 import type { Group, GroupOptions, Memoized, SetOptions, StandaloneGroupcache } from '../../../src/index.ts'
@@ -36,6 +37,9 @@ export interface ApplicationInit {
 
 /** The name of a value with so many tags that the removal of any tag may drop it. */
 export const ANY_TAG = 'any tag'
+
+/** With these, the tags of a row are stored and sent packed. */
+const UNUSED_TAGS = Array.from({ length: MIN_PACKED }, (_, i) => `unused:${i}`)
 
 const ROW_TTL = 60_000
 const PAGE_TTL = 3_600_000
@@ -83,7 +87,7 @@ export class Application {
   }
 
   tagsOf (id: Id): string[] {
-    return this.setup.hasTags ? [`tag:${id}`] : []
+    return this.setup.hasTags ? [`tag:${id}`, ...Number(id) % 2 === 1 ? UNUSED_TAGS : []] : []
   }
 
   memoized (name: PageName): Memoized<[], Result> {

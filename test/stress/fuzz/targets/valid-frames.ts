@@ -1,5 +1,6 @@
 // Frames as they should be, to begin with.
 
+import { packIfLong } from '../../../../src/base/packed-tags.ts'
 import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.ts'
 import { FrameType, Status } from '../../../../src/rpc/wire/frames.ts'
 import { done, writeFrame } from '../../../../src/rpc/messages/message.ts'
@@ -353,7 +354,7 @@ export function writeAnswer (frames: FrameWriter, random: Random, id = anId(rand
         frames.value(id, {
           bytes: random.bytes(random.size(300)),
           ttl: aTtl(random),
-          tags: tags(random),
+          tags: packIfLong(tags(random)),
           mayKeep: random.chance(0.5),
           isPopular: random.chance(0.5),
           format: random.pick(['messagepack', 'json', ''])
