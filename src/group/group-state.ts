@@ -90,6 +90,8 @@ export abstract class GroupState<V> {
   readonly loads: Flights<LoadFlight | RunFlight> = new Flights(this)
   /** For each loader that was aborted and has not returned, a function that stops waiting for it. */
   readonly abortedRuns = new Set<(reason: Error) => void>()
+  /** When a result last got the default ttl during the first search, which may yet find members with another ttl. */
+  ttlPresumedAt = -Infinity
   declare readonly transfer: TransferHooks
   readonly cycles: CycleDetector
   readonly hedging: Hedging = new Hedging(this)

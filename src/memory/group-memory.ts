@@ -514,16 +514,20 @@ export class GroupMemory<V> {
     return ttl === UNSET_TTL ? Math.min(ttl, this.defaultTtl - age) : ttl
   }
 
-  /** Sets the group's ttl, also for the values that were stored before this member knew it. */
-  applyTtl (ttl: number): void {
+  /**
+   * Sets the group's ttl, also for the values that were stored before this member knew it.
+   * @param presumedUntil - the results that were made up to this time have a presumed ttl, which may be too long
+   */
+  applyTtl (ttl: number, presumedUntil = -Infinity): void {
     if (ttl === this.defaultTtl) return
     this.defaultTtl = ttl
     if (ttl === Infinity) return
-    const { freshUntil, loadedAt, end } = this.table
+    const { freshUntil, loadedAt, end, tags } = this.table
     for (let slot = FIRST_SLOT; slot < end; slot++) {
-      if (freshUntil[slot] !== UNSET_TTL) continue
+      const isPresumed = tags.versions[slot] !== undefined && (loadedAt[slot] as number) <= presumedUntil
+      if (freshUntil[slot] !== UNSET_TTL && !isPresumed) continue
       if (this.table.list[slot] !== NONE) this.table.reportCopies(slot)
-      freshUntil[slot] = (loadedAt[slot] as number) + ttl
+      freshUntil[slot] = Math.min(freshUntil[slot] as number, (loadedAt[slot] as number) + ttl)
     }
     this.eviction.expiry.rebuild()
   }

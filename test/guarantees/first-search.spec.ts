@@ -41,6 +41,22 @@ async function setUp (options: MemberOptions = {}) {
   return { cluster, rows, sessions, source, findService, script: cluster.member('script') }
 }
 
+describe('a result of a closure during the first search', () => {
+  useVirtualTime()
+
+  it('expires with the ttl of the members that are found', async () => {
+    const { cluster, script, findService } = await setUp()
+    const keys = [cluster.key('service', 'script'), cluster.key('script', 'service')]
+    const prices = cluster.member('service').group<string>('prices', { ttl: '1m' })
+    for (const key of keys) await script.group('prices').getOrSet(key, () => 'early')
+    await findService()
+    await sleep(30_000)
+    expect(await prices.getMany(keys)).to.deep.equal(['early', 'early'])
+    await sleep(31_000)
+    expect(await prices.getMany(keys)).to.deep.equal([undefined, undefined])
+  })
+})
+
 describe('a write during the first search', () => {
   useVirtualTime()
 

@@ -33,7 +33,10 @@ export function grant<V> (
     else steps.finish({ flight, contact }, undefined, failure === 'private' ? FAILED : failure)
   }
   const settle: Turn['settle'] = made => {
-    if (mode !== 'lock' && made.ttl === UNSET_TTL) made = { ...made, ttl: jittered(group.settledTtl, host.random()) }
+    if (mode !== 'lock' && made.ttl === UNSET_TTL) {
+      made = { ...made, ttl: jittered(group.settledTtl, host.random()) }
+      if (group.peers.removals.searching !== undefined) group.ttlPresumedAt = clock.now()
+    }
     // the holder of a claim knows only the plain key
     const tags = isVariant(key) ? [...new Set([...made.tags, ...group.ownDependencies(key)])] : made.tags
     if (tags.length > MAX_TAGS) release()

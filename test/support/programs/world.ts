@@ -179,9 +179,6 @@ export class World {
     const isLeftOut = !step.fits(setup) || (actor === 'script' && !step.fitsScript(setup))
     if (isLeftOut || this.#history.faults.length > 0) return
     const process = this.#processes.get(ACTORS[actor].process) ?? await this.#start(ACTORS[actor].process)
-    // a closure's result gets the default ttl until the script has heard the others' settings
-    const mayRunClosure = step.is === 'read' && setup.kind.startsWith('getOrSet')
-    if (actor === 'script' && mayRunClosure && !process.app.hasJoined) await sleep(JOIN_TIME)
     const request = process.requests.getOrInsertComputed(actor, () => new Request(this, process.app))
     const run = (): Promise<void> => this.#watch(process, showLine(line), () => step.run(process.app, request))
     const running = step.is === 'control' ? run() : request.run(run)
