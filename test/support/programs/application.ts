@@ -96,14 +96,14 @@ export class Application {
 
   // ---- reads ----
 
-  /** Reads a row, by default as the setup's kind does. */
-  row (id: Id, get = () => this.#getRow(id)): Promise<Value> {
-    return this.#read(this.#rowCall(id), get)
+  /** Reads a row as the setup's kind does. */
+  row (id: Id): Promise<Value> {
+    return this.#read(this.#rowCall(id), () => this.#getRow(id))
   }
 
-  /** Reads a row by its key, which misses if the group has no loader. */
-  get (id: Id): Promise<Value> {
-    return this.#read(this.#rowCall(id), () => this.rows.get(this.key(id)))
+  /** Reads a row by its key, which misses if the group has no loader. Such a get never sees a transaction. */
+  get (id: Id, get = () => this.rows.get(this.key(id))): Promise<Value> {
+    return this.#read({ ...this.#rowCall(id), isDetached: true }, get)
   }
 
   page (name: PageName): Promise<Value> {
@@ -149,7 +149,7 @@ export class Application {
     const read = this.#beginRead(call, transactions.getStore())
     const result = await get().catch(resultOfError).finally(() => { history.endRead(read) })
     if (this.hasEnded) throw new Error('the process has ended')
-    if (result !== undefined) return history.checkResult(read, result)
+    if (result !== undefined) return history.checkResult(read, result, call.isDetached)
     if (hasJoined) history.expectMiss(read)
     // a missing value has no tags
     return history.valueOfMiss({ ...call, names: call.names.filter(name => !name.startsWith('tag:')) }, read)

@@ -132,9 +132,12 @@ export class History {
     this.#openReads.delete(read)
   }
 
-  checkResult (read: Read, result: Result): Value {
-    const value = this.#values[result.serial]
-    if (value === undefined) throw new Error(`${read.call} returns ${JSON.stringify(result)}, which nobody has made`)
+  /** @param isDetached - the reader has no function that could see its transaction, so any cached result will do */
+  checkResult (read: Read, result: Result, isDetached = false): Value {
+    const made = this.#values[result.serial]
+    if (made === undefined) throw new Error(`${read.call} returns ${JSON.stringify(result)}, which nobody has made`)
+    const isForWriter = read.transaction !== undefined && made.setBy === undefined
+    const value = isDetached && isForWriter ? { ...made, isDetached } : made
     this.note(`  ${read.call} ${value.hasFailed ? 'throws' : 'returns'} #${result.serial}`)
     const fault = faultOfResult(read, value, this.#writes)
     if (fault !== undefined) this.fail(`${read.call} ${value.hasFailed ? 'throws' : 'returns'} ${fault}`)

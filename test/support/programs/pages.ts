@@ -63,7 +63,8 @@ function showTyped (values: unknown[]): string {
 
 export type PageName =
   'page' | 'list' | 'site' | 'catalogue' | 'lookUp' | 'rate' | 'filler' | 'primer' | 'published' | 'guarded' |
-  'invoices' | 'statement' | 'polled' | 'method' | 'search' | 'profile' | 'entity' | 'card' | 'agenda' | 'archive'
+  'invoices' | 'statement' | 'polled' | 'method' | 'search' | 'profile' | 'entity' | 'card' | 'agenda' | 'archive' |
+  'filtered' | 'dated'
 
 export const PAGES: Record<PageName, Page> = {
   page: { read: app => [app.row(7)] },
@@ -118,6 +119,25 @@ export const PAGES: Record<PageName, Page> = {
         url.username = 'another'
         return searching
       }
+    }
+  },
+  // the tenant is a hidden property of its argument
+  filtered: {
+    read: app => [app.row(7)],
+    isPerTenant: true,
+    isUncached: true,
+    via: {
+      wrap: render => (filter: { tenant: string }) => tenants.run(filter.tenant, render),
+      call: (memoized, tenant) => memoized(Object.defineProperty([], 'tenant', { value: tenant }))
+    }
+  },
+  // a part of its result has a hidden property
+  dated: {
+    read: app => [app.row(7)],
+    isUncached: true,
+    shape: {
+      make: result => ({ ...result, date: Object.defineProperty(new Date(0), 'zone', { value: 'UTC' }) }),
+      isIntact: result => 'zone' in (Reflect.get(result, 'date') as Date)
     }
   },
   entity: {

@@ -93,13 +93,13 @@ export const STEPS = {
   'get(7)': read(app => app.get(7), hasNoLoader),
   'getMany(7, 8)': read(app => {
     const rows = Promise.resolve().then(() => app.rows.getManySettled([app.key(7), app.key(8)]))
-    return Promise.all([7, 8].map((id, i) => app.row(id, async () => {
+    return Promise.all([7, 8].map((id, i) => app.get(id, async () => {
       const outcome = (await rows)[i]
       if (outcome?.status === 'rejected') throw outcome.reason
       return outcome?.value
     })))
   }, isNotMemoized),
-  'getEntry(7)': read(app => app.row(7, async () => (await app.rows.getEntry(app.key(7))).value), isNotMemoized),
+  'getEntry(7)': read(app => app.get(7, async () => (await app.rows.getEntry(app.key(7))).value), isNotMemoized),
   'peek(7)': read(app => { app.peek(7) }),
   'has(7)': read(app => app.ask(7, () => app.rows.has(app.key(7)))),
   'keys()': read(app => app.list(7)),
@@ -114,6 +114,7 @@ export const STEPS = {
   'published()': page('published'),
   'entity()': page('entity'),
   'card()': page('card'),
+  'dated()': page('dated'),
   'agenda()': page('agenda'),
   'archive()': page('archive'),
   'guarded()': page('guarded'),
@@ -125,6 +126,8 @@ export const STEPS = {
   'method() of acme': pageOfTenant('method', 'acme'),
   'method() of bolt': pageOfTenant('method', 'bolt'),
   'search() of acme': pageOfTenant('search', 'acme'),
+  'filtered() of acme': pageOfTenant('filtered', 'acme'),
+  'filtered() of bolt': pageOfTenant('filtered', 'bolt'),
   'profile() of acme': pageOfTenant('profile', 'acme'),
   'profile() of bolt': pageOfTenant('profile', 'bolt'),
 
