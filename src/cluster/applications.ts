@@ -3,7 +3,7 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { hash } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { basename, dirname, join, resolve, sep } from 'node:path'
 import { MAX_NAME_BYTES } from '../util/constants.ts'
 
@@ -33,7 +33,7 @@ function packageName (folder: string): string | undefined {
  * the script's own name. So a web process and a worker of one package are one application, and so are an old and a new
  * release, wherever they are installed.
  *
- * @param script - undefined if there is none, as under `node --eval`
+ * @param script - undefined if there is none, as under `node --eval`; a folder under `node .`
  * @param folder - the working directory; counts if the script belongs to a tool, such as `next start`
  * @throws InvalidParametersError if a package.json on the way cannot be read
  */
@@ -43,8 +43,11 @@ export function applicationOf (
   nameOf = packageName
 ): string | undefined {
   if (script === undefined || script === '') return undefined
-  const isTool = resolve(folder, script).split(sep).includes('node_modules')
-  for (let at = isTool ? folder : dirname(resolve(folder, script)); ; at = dirname(at)) {
+  const path = resolve(folder, script)
+  const isTool = path.split(sep).includes('node_modules')
+  const isFolder = (process as Partial<NodeJS.Process>).permission?.has('fs.read', path) !== false &&
+    existsSync(path + sep)
+  for (let at = isTool ? folder : isFolder ? path : dirname(path); ; at = dirname(at)) {
     const name = nameOf(at) ?? (at === dirname(at) ? basename(script) : undefined)
     if (name !== undefined) return Buffer.byteLength(name) <= MAX_NAME_BYTES ? name : hash('sha256', name)
   }

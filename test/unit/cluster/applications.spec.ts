@@ -43,6 +43,17 @@ describe('an application', () => {
     }
   })
 
+  it('that is started by its folder, as by `node .`, is named after the package in that folder', () => {
+    using root = mkdtempDisposableSync(join(tmpdir(), 'groupcache-'))
+    writeFileSync(join(root.path, 'package.json'), '{ "name": "workspace" }')
+    for (const name of ['shop', 'crm']) {
+      const folder = join(root.path, name, 'app')
+      mkdirSync(folder, { recursive: true })
+      writeFileSync(join(folder, 'package.json'), JSON.stringify({ name }))
+      expect([applicationOf(folder, folder), applicationOf('worker.js', folder)]).to.deep.equal([name, name])
+    }
+  })
+
   it('asks for read access to a package.json that it may not read', () => {
     const project = new URL('../../../', import.meta.url)
     const readable = [project, new URL('node_modules', project)].map(url => `--allow-fs-read=${realpathSync(url)}`)
