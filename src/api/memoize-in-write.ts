@@ -2,6 +2,7 @@
 
 import { warnOfInference } from '../base/context-option.ts'
 import { watchingReads } from '../group/tags/dependencies.ts'
+import { isInApplicationContext } from '../util/async-stores.ts'
 import { within } from '../util/clock.ts'
 import { GroupHandle } from './group-handle.ts'
 import { getUnshared, isTouchedByWrite, runUncached } from './uncached.ts'
@@ -29,11 +30,12 @@ export async function callInWrite<V> (
   if (maySeeTransaction || isTouchedByWrite(state, name, key, state.ownDependencies(key))) {
     return getUnshared(state, key, maker, 'untagged', { signal })
   }
-  // a failure may be for lack of an uncommitted row, and a hanging load may be waiting for the writer's connection
+  // a failure may be for lack of an uncommitted row
   const getShared = (): Promise<WatchedValue<V> | undefined> =>
     outcomeOf(state, () => GroupHandle.getOrMake(group, key, signal, () => maker)).catch(() => undefined)
+  // a hanging load may be waiting for the writer's connection, which a second run finds only in an async context
   const inTime = (load: ReturnType<typeof getShared>): ReturnType<typeof getShared> =>
-    within(state.clock, state.settings.loadTimeout, load, () => undefined)
+    isInApplicationContext() ? within(state.clock, state.settings.loadTimeout, load, () => undefined) : load
   const mayBeTouched = (): boolean => reads.hasTags || state.host.written?.hasWritten(reads.knownSources) === true
   let sharing: ReturnType<typeof getShared> | undefined
   if (!mayBeTouched()) {

@@ -65,13 +65,16 @@ describe('a memoized function that takes longer than the default loadTimeout', (
     expect(await row()).to.equal('committed')
   })
 
-  it('answers a writer as soon as its first run ends', async () => {
-    const cluster = await sharedCluster('a', 'b')
-    const report = memoizeAll(cluster, () => sleep(TIME).then(() => 'report'), { key: undefined })
-    const writing = cluster.member('a').write(() => report.a('1'))
-    expect(await Promise.race([writing, sleep(TIME + 1_000)])).to.equal('report')
-    await sleep(TIME)
-  })
+  for (const [where, runs] of [['inside', 2], ['outside', 1]] as const) {
+    it(`answers a writer ${where} an async context as soon as its first run ends, after ${runs} in all`, async () => {
+      const cluster = await sharedCluster('a', 'b')
+      const report = memoizeAll(cluster, () => sleep(TIME).then(() => 'report'), { key: undefined, context: 'none' })
+      const call = (): Promise<string> => report.a('1')
+      const writing = cluster.member('a').write(() => where === 'inside' ? new AsyncLocalStorage().run(1, call) : call())
+      expect([await Promise.race([writing, sleep(TIME + 1_000)]), report.runs]).to.deep.equal(['report', runs])
+      await sleep(TIME)
+    })
+  }
 
   it('answers an uncached call too, unless it has a loadTimeout of its own', async () => {
     const cluster = await sharedCluster('a', 'b')
