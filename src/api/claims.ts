@@ -30,6 +30,7 @@ export async function claim<V> (
   const wait = waitOptions(options)
   group.checkOpen()
   host.onMake()
+  group.noteClaim()
   const now = group.clock.now()
   const isCounted = report.counted !== 'nothing'
   const held = group.unstoredValue(key) ?? group.memory.describe(group.memory.resolve(key, now, true), now, 'fresh')

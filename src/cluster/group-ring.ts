@@ -52,6 +52,7 @@ export class GroupRing {
   private last: LastTerms | undefined
   private othersAllowFills = false
   private hadMakers = false
+  private hadClaims = false
   private wereFillsForbidden = false
   private wasSource = false
   private isNothingPassedOn = false
@@ -110,6 +111,12 @@ export class GroupRing {
   get hasMakers (): boolean {
     if (this.version !== this.view.version) this.update()
     return this.hadMakers
+  }
+
+  /** See {@link KeyOwners.hasClaims}. */
+  get hasClaims (): boolean {
+    if (this.version !== this.view.version) this.update()
+    return this.hadClaims
   }
 
   /** See {@link GroupTerms.isSource}. It stays when the member leaves, because its values stay. */
@@ -294,6 +301,7 @@ export class GroupRing {
       allowFills(all[i + 1]) && (all[i + 1] !== undefined || view.groupsOf(id)?.announced?.has(this.digest) !== true))
     const loaders = all.filter(terms => terms?.hasLoader)
     this.hadMakers ||= [...all, ...adopted].some(terms => terms?.hasLoader === true || terms?.hasClosures)
+    this.hadClaims ||= all.some(terms => terms?.hasClaims)
     this.wereFillsForbidden ||= !all.every(allowFills)
     this.isNothingPassedOn = all.some(terms => terms?.passesNothingOn)
     this.wasSource ||= [...all, ...adopted].some(terms => terms?.isSource)

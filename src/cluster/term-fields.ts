@@ -85,7 +85,8 @@ const FIELDS: readonly Field[] = [
     read: version => version === '' ? {} : { version }
   },
   flag('hasVariants', 'v'),
-  flag('passesNothingOn', 'n')
+  flag('passesNothingOn', 'n'),
+  flag('hasClaims', 'l')
 ]
 
 /** Leaves out the defaults at the end. @returns '' if all fields are defaults */

@@ -129,9 +129,10 @@ export abstract class GroupState<V> {
   isLoadedElsewhere = false
   /** The group was closed for good. */
   isEnded = false
-  /** See {@link GroupTerms.forbidsFills}, {@link GroupTerms.hasClosures} and {@link GroupTerms.isSource}. */
+  /** The next four are described in {@link GroupTerms}. */
   protected forbidsFills = false
   protected hasClosures = false
+  protected hasClaims = false
   protected isSource = false
   /** See {@link GroupTerms.readsPrevious}. */
   protected readsPrevious = false
@@ -245,6 +246,13 @@ export abstract class GroupState<V> {
     this.host.onTerms?.()
   }
 
+  /** Call this at each `claim`. */
+  noteClaim (): void {
+    if (this.hasClaims || this.hasLoader) return
+    this.hasClaims = true
+    this.host.onTerms?.()
+  }
+
   /** Call this when a loader or closure reads `previous`, even if it is absent. Expired values then stay. */
   notePreviousRead (): void {
     if (this.readsPrevious) return
@@ -265,6 +273,11 @@ export abstract class GroupState<V> {
   /** Whether any member is known to have had a loader, a function or closures for the group. */
   get holdsResults (): boolean {
     return this.hasLoader || this.hasClosures || this.ring.hasMakers
+  }
+
+  /** Whether any member is known to make missing values: as {@link holdsResults}, or with claims. */
+  get fillsMisses (): boolean {
+    return this.holdsResults || this.hasClaims || this.ring.hasClaims
   }
 
   /** The ttl for a result that an earlier release has saved in a folder without one. */

@@ -1,7 +1,7 @@
 // `cache.write`: tags are removed after the commit, the writer reads its own transaction, and nobody else does.
 
 import { expect } from 'chai'
-import { AsyncResource } from 'node:async_hooks'
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 import { CallBudget } from '../../src/base/call-budget.ts'
 import { systemClock } from '../../src/util/clock.ts'
 import { ROW_TAGS, Table, memoizeAll } from '../support/memoized.ts'
@@ -242,6 +242,22 @@ describe('a write scope', () => {
         expect(await b.get(reloaded)).to.equal('old')
       }))
       for (const group of [a, b]) expect(await group.getMany([kept, reloaded])).to.deep.equal(['set', 'new'])
+    })
+
+    it(`keeps no row that a claim has stored in place of what it has set (owner: ${owner})`, async () => {
+      const [kept, reloaded] = cluster.keys(2, owner) as [string, string]
+      const { a, b } = await cluster.group({ load: undefined })
+      const inOtherRequest = AsyncLocalStorage.snapshot()
+      await cache.write(async () => {
+        await a.setMany([[kept, 'set'], [reloaded, 'new']])
+        await b.remove(reloaded)
+        await inOtherRequest(async () => {
+          const claim = await b.claim(reloaded)
+          expect('set' in claim && await claim.set('old')).to.equal(true)
+        })
+        await sleep(1_000)
+      })
+      for (const group of [a, b]) expect(await group.getMany([kept, reloaded])).to.deep.equal(['set', undefined])
     })
 
     it(`keeps no result that has replaced a call which it has set (owner: ${owner})`, async () => {

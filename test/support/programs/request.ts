@@ -92,7 +92,7 @@ export class Request {
  */
 function repetitionsOf (write: Write, { kind }: Setup): Write[] {
   const { sets } = write
-  // the writer may not have heard of a closure yet, and a claim leaves no trace
+  // the writer may not have heard of the first closure or claim yet
   const knowsOfResults = kind === 'load' || kind === 'loadMany' || kind === 'memoize'
   const spares: Write['spares'] = ({ call, setBy }) => call === sets && (setBy !== undefined || !knowsOfResults)
   return [{ ...write, spares }, ...sets === undefined || kind === 'set' ? [] : [{ ...write, isOptional: true }]]
