@@ -337,7 +337,7 @@ export class GroupHandle<V> implements Group<V> {
   #store (newValue: NewValue, wait: 'all' | 'owner', signal: AbortSignal | undefined, bulk?: Bulk): Promise<void> {
     const { group, key } = newValue
     const { peers } = this.#group
-    // the new value depends on the other spellings. Their removal names its key too, so the set waits for that
+    // the new value depends on the other spellings. Their removal names its key too, so the set waits for the removal
     const keys = this.#group.ring.memoized === undefined ? [] : this.#spellings.namesOf(newValue.key)
     const removing = keys.length > 1 && this.#removeOnce([{ kind: 'keys', group, keys }], signal)
     peers.touches.onSet(group, key)

@@ -91,8 +91,8 @@ export class GroupRegistry {
   }
 
   /**
-   * If a group's keys are private, a member that only names the group announces that too, so that its replacement keeps
-   * them private.
+   * If a group's keys are private, a member that only names the group announces `privateKeys` too, so that its
+   * replacement keeps them private.
    */
   #adoptPrivacy<V> (group: CacheGroup<V>): void {
     if (!group.isOnlyNamed || group.settings.privateKeys || !group.hasPrivateKeys) return
@@ -122,7 +122,7 @@ export class GroupRegistry {
     this.#onAnnouncement()
   }
 
-  /** Whether a store keeps a group's values in another format than raw bytes. A group without a format gets that. */
+  /** Whether a store keeps a group's values in another format than raw bytes. A group without one adopts raw bytes. */
   refusesBytes (name: string): boolean {
     const codec = this.#node.groups.get(name)?.settings.codec
     return codec instanceof AnyCodec && !codec.takes('bytes')

@@ -22,8 +22,8 @@ import type { Content } from '../memory/types.ts'
 import type { Doubt } from '../group/uncached-calls.ts'
 
 /**
- * Runs a maker in the current async context, and stores nothing. A load that uses the result still depends on it.
- * @throws what the maker throws; TimeoutError after `loadTimeout`, unless the group outlasts that
+ * Runs a maker in the current async context, and stores nothing. A load that uses the result still depends on the key.
+ * @throws what the maker throws; TimeoutError after `loadTimeout`, unless the group outlasts its timeout
  */
 export async function makeUncached<V> (
   group: GroupState<V>, key: string, maker: Maker<V>, unshare: () => void = () => {}

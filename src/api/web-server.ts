@@ -129,7 +129,7 @@ function isDenoServer (server: unknown): server is DenoServer {
  * for clients that keep using their connections.
  *
  * @param timeout - how long the requests may take: by default 5 seconds, or inside `drain` the shutdown's
- * {@link StopOptions.timeout} if that is shorter
+ * {@link StopOptions.timeout}, whichever is shorter
  * @throws InvalidParametersError when `server` is not a web server, or `timeout` is not a duration
  * @example
  * import { endServer } from 'groupcache'
@@ -194,7 +194,7 @@ function isSending (server: object): boolean {
 }
 
 /**
- * Resolves when the process has read its pending input, or has stayed too busy for that. Node counts a connection as
+ * Resolves when the process has read its pending input, or has stayed too busy to read it. Node counts a connection as
  * idle until it has read the request:
  * 1. The process is busy with a hand-over.
  * 2. A request arrives.

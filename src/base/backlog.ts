@@ -19,7 +19,7 @@ function limitAt (released: number): number {
 }
 
 export class Backlog {
-  /** {@link Clock.now} when one of its calls last had a result, and when one last failed, if its users record that. */
+  /** {@link Clock.now} when a call last had a result, and when one last failed. The backlog's users may set both. */
   succeededAt = -Infinity
   failedAt = -Infinity
   readonly #budget: CallBudget

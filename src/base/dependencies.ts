@@ -64,7 +64,9 @@ export function keyDependency (group: string, key: string): string {
   return `${MARK}k${groupId(group)}${textOf(hash32(key, 1))}${String.fromCharCode(40 + hash32(key, 2) % 52)}`
 }
 
-/** Equals {@link hashOfKeyDependency} of the key's dependency, without building that: each removal needs it. */
+/**
+ * Equals {@link hashOfKeyDependency} of the key's dependency, without building the string: each removal needs the hash.
+ */
 export function hashOfKey (group: string, key: string): number {
   return hash32(groupId(group), keptOf(hash32(key, 1)))
 }

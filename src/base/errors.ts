@@ -87,7 +87,7 @@ export function rootCauseOf (thrown: unknown, depth = MAX_WRAPPERS): string {
   }
 }
 
-/** How a wrong value is shown in a message: its type, and its text if that is short. */
+/** How a wrong value is shown in a message: its type, and its text if the text is short. */
 export function show (value: unknown): string {
   if (typeof value === 'string') {
     return value.length > 60 ? `a string of ${value.length} characters` : JSON.stringify(value)

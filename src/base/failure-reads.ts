@@ -1,5 +1,5 @@
-// What a run had read before it failed. A result that is built from the failure depends on all of that, and a removal
-// of any of it outdates the failure. Errors reach the application, so they do not carry the list themselves.
+// What a run had read before it failed. A result that is built from the failure depends on all these reads, and a
+// removal of any of them outdates the failure. Errors reach the application, so they do not carry the list themselves.
 
 const reads = new WeakMap<object, readonly string[]>()
 

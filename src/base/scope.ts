@@ -15,7 +15,7 @@ import type { MemoizeScope } from './types/memoize.ts'
 interface SharedWork {
   /** The scope whose value is part of its key, if any. */
   readonly scope?: MemoizeScope | undefined
-  /** It runs in the async context of its caller, and so sees the values of scopes that its key lacks. */
+  /** The work runs in the async context of its caller, and so sees the values of scopes that its key lacks. */
   readonly keepsContext?: boolean
   /** Keeps the result for the caller alone if it depends on such a scope. Without this, the scoped call rejects. */
   readonly unshare?: (() => void) | undefined

@@ -13,13 +13,16 @@ import type { PeerId } from '@libp2p/interface'
 interface Deployment {
   /** undefined = a store or a command, which serves every kind, stage and user. */
   readonly kind: string | undefined
-  /** 'production' or 'other'; 'undecided' = it has no NODE_ENV, and is still looking for a member on its machine. */
+  /**
+   * 'production' or 'other'; 'undecided' = the process has no NODE_ENV, and is still looking for a member on its
+   * machine.
+   */
   readonly stage: string
   /** A hash of the user's name; '' = the name is unknown. */
   readonly user: string
   /**
-   * The NODE_ENV that it has, or has taken over; '' = none so far. undefined = it is not kept apart by NODE_ENV: a
-   * test, a configured process, or a member of 1.0.
+   * The NODE_ENV that the process has, or has taken over; '' = none so far. undefined = the process is not kept apart
+   * by NODE_ENV: a test, a configured process, or a member of 1.0.
    */
   readonly environment: string | undefined
 }
@@ -29,7 +32,7 @@ export interface Announcer {
   readonly id: PeerId
   /** For messages. */
   readonly address: string
-  /** It runs on this machine. */
+  /** The process runs on this machine. */
   readonly isLocal: boolean
   /** See {@link Deployments.attributes}. */
   readonly attributes: readonly string[]
@@ -108,7 +111,7 @@ export class Deployments {
 
   /**
    * Takes in a process's answer, which may change this process's {@link attributes}.
-   * @returns whether to dial it; undefined = one of the two may still take over an environment
+   * @returns whether to dial the process; undefined = one of the two may still take over an environment
    */
   hear (peer: Announcer, isMember: IsMember): boolean | undefined {
     const other = { ...peer, ...deploymentIn(peer.attributes) }
@@ -152,7 +155,8 @@ export class Deployments {
 
   /**
    * Takes over the environment of a process on this machine, which may have started later, as a server after its
-   * worker. That happens once, because this process would carry the values of one environment into the next.
+   * worker. An environment is taken over only once, because this process would carry the values of one environment into
+   * the next.
    */
   #considerModel (other: Announcer & Deployment, isMember: IsMember, wasDialled: boolean): void {
     const { own } = this

@@ -99,7 +99,7 @@ export function dns (init: DnsInit): Discovery {
   return context => {
     const records = new NameRecords(hostname, port)
     const filter = new FailureFilter()
-    /** Its slow queries go on after their round, because the next round uses their answers. */
+    /** The resolver's slow queries go on after their round, because the next round uses their answers. */
     let system: Resolver | undefined
     const source = polling(context, {
       ...known,

@@ -46,7 +46,10 @@ export class Isolation {
     this.#lists.set(source, addresses)
   }
 
-  /** Call when the node starts or stops, and when its members change. @param isAlone - it runs, and has no member */
+  /**
+   * Call when the node starts or stops, and when its members change.
+   * @param isAlone - the node runs, and has no member
+   */
   update (isAlone: boolean): void {
     const { clock } = this.#init
     clock.clearTimeout(this.#timer)

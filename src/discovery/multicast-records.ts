@@ -23,7 +23,7 @@ interface MemberDescription {
 
 /** The part of a response that is about one member. */
 export interface MemberAnswer extends Omit<MemberDescription, 'addresses'> {
-  /** Its addresses, in the form that `@libp2p/mdns` reads; undefined = it listens nowhere. */
+  /** This node's addresses, in the form that `@libp2p/mdns` reads; undefined = the node listens nowhere. */
   readonly response: Pick<Packet, 'answers' | 'additionals'> | undefined
 }
 

@@ -130,7 +130,10 @@ export function multicastSource (
     timers.after(CHECK_DELAY, () => { deployments.checkMembers(isMember) }, 'check')
   }
 
-  /** Runs a step that may give this process an environment. If it does, announces that, and reconsiders the others. */
+  /**
+   * Runs a step that may give this process an environment. A new environment is announced, and the other processes are
+   * reconsidered.
+   */
   function updating (step: () => void): void {
     const before = deployments.own
     step()

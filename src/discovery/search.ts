@@ -113,7 +113,7 @@ export class Search {
    * 1. Two new processes find each other before the running service.
    * 2. One of them writes, and the service keeps the old value.
    *
-   * @param namesAll - its table names the other members, as it does unless the membership is manual
+   * @param namesAll - the member's table names the other members, which is so unless the membership is manual
    */
   onSettledMember (namesAll: boolean): void {
     this.hasAnswers = this.#hasSettledMember = true

@@ -140,9 +140,9 @@ export class Runs {
   }
 
   /**
-   * Ends a run whose entry is being stored. The waiting processes go on when it is there. They could not read it from
-   * a stalled owner, so then they get it from the turn. That happens only while the write is in progress, because
-   * afterwards the entry may have been removed.
+   * Ends a run whose entry is being stored. The waiting processes go on when the entry is there. They could not read it
+   * from a stalled owner, so then they get it from the turn. The turn passes it on only while the write is in progress,
+   * because afterwards the entry may have been removed.
    */
   async store (name: string, entry: object, storing: Promise<void>): Promise<void> {
     const held = this.#take(name)

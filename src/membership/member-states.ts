@@ -116,7 +116,7 @@ export class MemberStates {
     }
   }
 
-  /** Applies a record from an owner's news. That is up to date, so only an accusation has to be checked. */
+  /** Applies a record from an owner's news. News is up to date, so only an accusation has to be checked. */
   applyNews (from: string, record: MemberRecord): void {
     const known = this.#init.table.get(record.id)
     const isAccusation = record.state === 'suspect' || record.state === 'dead'

@@ -196,7 +196,7 @@ export class Cluster {
     this.#localCaches?.setLoader(group, load)
   }
 
-  /** A group of this node has new settings. @param load - its first loader, if it had none until now */
+  /** A group of this node has new settings. @param load - the group's first loader, if it had none until now */
   reconfigured (group: string, load?: (...args: never[]) => unknown): void {
     if (load !== undefined) this.#localCaches?.setLoader(group, load)
     this.view.groupsChanged()
@@ -231,7 +231,7 @@ export class Cluster {
 
   /**
    * Joins the cluster once this node knows where it listens.
-   * @returns whether it takes part now; false = it was stopped meanwhile
+   * @returns whether the node takes part now; false = it was stopped meanwhile
    */
   async join (): Promise<boolean> {
     await this.#addresses.known()

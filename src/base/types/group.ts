@@ -421,7 +421,7 @@ export interface GroupOptions<V> {
    * If no member has a loader, a get without a replica waits for the owner by default, and ends with a miss if you set
    * this option.
    *
-   * @default 500 ms, or 100 ms for a blocked event loop; or ten times the group's typical load time if that is more
+   * @default 500 ms, or 100 ms for a blocked event loop; or ten times the group's typical load time, whichever is more
    * @see docs/how-it-works.md#one-slow-process
    * @example
    * cache.group('users', { load, hedge: '200ms' })

@@ -387,9 +387,9 @@ export interface GroupcacheInit {
    * The memory limit of all groups of this process together, at least 1,024 bytes. Each group's own `maxBytes` applies
    * as well.
    *
-   * @default a quarter of the memory that the process may take, or half of V8's heap limit if that is less; never less
-   * than the sum of the groups' explicit `maxBytes`. With `store`: half of that memory, or V8's heap limit if that is
-   * less
+   * @default a quarter of the memory that the process may take, or half of V8's heap limit, whichever is less; never
+   * less than the sum of the groups' explicit `maxBytes`. With `store`: half of that memory, or V8's heap limit,
+   * whichever is less
    * @see docs/memory.md
    * @example
    * await createGroupcache({ maxBytes: '512Mi' })

@@ -192,7 +192,7 @@ export class Revalidations {
    */
   now (since?: number): number {
     const age = since === undefined ? 0 : Math.ceil(performance.now() - since)
-    // that revalidation may have moved the cluster's clock forward, but not the system's
+    // the last revalidation may have moved the cluster's clock forward, but not the system's
     if (since !== undefined && since < this.#lastHeard.since) return Math.min(Date.now() - age, this.#lastHeard.latest)
     const time = Math.max(this.clock.now() - age, this.#lastHeard.latest + 1)
     this.#latest = Math.max(this.#latest, time)

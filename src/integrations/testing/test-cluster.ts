@@ -300,7 +300,7 @@ export class TestCluster implements AsyncDisposable {
     return sideOf
   }
 
-  /** @throws InvalidParametersError if there is no such node @throws NotStartedError if it has ended */
+  /** @throws InvalidParametersError if there is no such node @throws NotStartedError if the node has ended */
   #live (what: string, index: number): TestNode {
     this.#checkRunning()
     const node = Number.isInteger(index) ? this.#nodes[index] : undefined

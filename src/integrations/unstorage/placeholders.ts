@@ -1,4 +1,4 @@
-// Nitro 3 replaces variables in the options of a mount when it creates the driver. The members start before that, so
+// Nitro 3 replaces variables in the options of a mount when it creates the driver. The members start earlier, so
 // they read the same format:
 //
 //   {{NAME}}            the variable, which must be set

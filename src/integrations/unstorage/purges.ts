@@ -70,8 +70,8 @@ export class Purges {
 
   /**
    * Whether a new entry began before a purge of its tags. Its maker then removes it (see {@link watch}), but the purge
-   * does not wait for that, so readers skip it meanwhile. This compares the clocks of two processes. If they differ, an
-   * entry is made once more, or is served until its maker has removed it.
+   * does not wait for the maker, so readers skip the entry meanwhile. The check compares the clocks of two processes.
+   * If they differ, an entry is made once more, or is served until its maker has removed it.
    */
   outdate ({ readAt, took = 0 }: StoredEntry, tagsOf: () => readonly string[]): boolean {
     return readAt !== undefined && readAt < this.#lastAt && Date.now() <= readAt + took + LEASE &&

@@ -33,7 +33,7 @@ export function diskStorage (folder: string): Storage {
       await mkdir(folder, { recursive: true, mode: 0o700 })
       await appendFile(path, '', { mode: 0o600 })
       await syncNames(folder)
-      // A full disk may have room for the name alone, and that is enough for a marker. The write is synchronous, which
+      // A full disk may have room for the name alone, which is enough for a marker. The write is synchronous, which
       // on a journaling file system also saves the name where the folder cannot be synced
       const text = `process ${process.pid} of ${await pidSpace()}\n`
       await appendFile(path, text, { flag: 'as' }).catch((err: unknown) => {

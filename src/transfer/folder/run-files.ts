@@ -29,14 +29,14 @@ export class RunFiles {
   }
 
   /**
-   * Writes the marker of this run. If that fails, it deletes or revokes the values of earlier processes. Otherwise a
-   * read is outdated:
+   * Writes the marker of this run. If the write fails, the values of earlier processes are deleted or revoked.
+   * Otherwise a read is outdated:
    * 1. The disk is full, or the folder is read-only.
    * 2. This process removes a value, and ends without a trace.
    * 3. The next one restores the removed value.
    *
    * @returns false = this run cannot use the folder
-   * @throws if it can do neither, or lacks a flag of `--permission`
+   * @throws if both fail, or the process lacks a flag of `--permission`
    */
   async mark (began: number): Promise<boolean> {
     const { storage, warn } = this.#init

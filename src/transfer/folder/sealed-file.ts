@@ -38,7 +38,7 @@ export interface Storage {
   rename (from: string, to: string): Promise<void>
   /** Deletes a file, or a folder with its contents. The path need not exist. */
   remove (path: string): Promise<void>
-  /** Makes every later {@link read} of a file reject. Its owner needs no permission to write for that. */
+  /** Makes every later {@link read} of a file reject. The file's owner can revoke it without write permission. */
   revoke (path: string): Promise<void>
 }
 

@@ -26,14 +26,15 @@ export interface MemberMeasurements {
   delay: number
   delayedSeconds: number
   /**
-   * It used the CPU in most of those seconds. Otherwise its machine had no CPU time for it, or it waited for a file.
+   * The member used the CPU in most of those seconds. Otherwise its machine had no CPU time for it, or it waited for a
+   * file.
    */
   isComputing: boolean
-  /** How many members it sees, or saw a moment ago. */
+  /** How many members this one sees, or saw a moment ago. */
   sees: number
-  /** Its option `quorum`, if it is in contact with fewer members. */
+  /** The option `quorum`, if the member is in contact with fewer members. */
   lackedQuorum?: number | undefined
-  /** It is alone, although its discovery lists the addresses of others. */
+  /** The member is alone, although its discovery lists the addresses of others. */
   isIsolated?: boolean
   gets: number
   errors: number
@@ -233,7 +234,7 @@ export interface GroupTotal extends GroupFacts {
 
 /**
  * Returns the findings of a group, the worst first.
- * @param previous - its last findings: they stay until the trouble is clearly over
+ * @param previous - the group's last findings, which stay until the trouble is clearly over
  */
 export function groupFindings (group: GroupTotal, previous: readonly Finding[] = []): Finding[] {
   const { name, failure, recentFailed, recentGets, recentAgain, recentMs, recentMismatches, unanswered } = group
@@ -271,7 +272,7 @@ export function groupFindings (group: GroupTotal, previous: readonly Finding[] =
     findings.push(warning(text, HELP.tooLarge, 'note'))
   }
   const isMissing = (hitRate(group) ?? 1) < (had(HELP.misses) ? MOSTLY_MISSES.until : MOSTLY_MISSES.from)
-  // only a note, because every cache begins like that. Any other finding explains the misses
+  // only a note, because every cache begins with misses. Any other finding explains the misses
   if (isMissing && recentGets >= MOSTLY_MISSES.gets && findings.length === 0) {
     findings.push(warning(`most gets of ${name} find no cached value`, HELP.misses, 'note'))
   }
