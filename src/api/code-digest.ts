@@ -1,4 +1,4 @@
-// A digest of the application's code. It is the same for one build wherever that lies, and whichever script starts it.
+// A digest of the application's code. One build has the same digest in any folder, and whichever script starts it.
 
 import { createHash, hash } from 'node:crypto'
 import { existsSync, readFileSync, readdirSync, realpathSync, statSync, type Dirent } from 'node:fs'

@@ -263,7 +263,7 @@ export class GroupHandle<V> implements Group<V> {
     return getUnshared(this.#group, key, maker, maker.tags?.length === 0 ? 'untagged' : 'none', wait, warn)
   }
 
-  /** Whether the current call is checked. That of a writer is not, because its removals come when its scope ends. */
+  /** Whether the current call is checked. A writer's call is not, because the removals come when the write ends. */
   #isVerified (): boolean {
     return !this.isInWrite && this.#host.verifier.isDue(this.#group)
   }

@@ -17,7 +17,7 @@ import type { OpenSpellings } from './open-spellings.ts'
 const MAX_SETS = 1_000
 const MAX_BYTES = 16 * 1024 * 1024
 
-/** @param optionsOf - gives each value a ttl and tags of its own. It gets the key as it is in `entries` */
+/** @param optionsOf - gives each value a ttl and tags of its own, and gets the key as spelled in `entries` */
 export async function setMany<V> (
   group: CacheGroup<V>,
   spellings: OpenSpellings,

@@ -64,7 +64,7 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
     this.service = service
   }
 
-  /** Where it listens, with the ports that it was given. Unlike `multiaddrs`, these do not follow `announce`. */
+  /** Where the node listens, with the ports that it was given. Unlike `multiaddrs`, these do not follow `announce`. */
   get boundAddresses (): Multiaddr[] {
     return this.#components.transportManager.getAddrs()
   }

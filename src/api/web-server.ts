@@ -1,4 +1,4 @@
-// Shuts down an application's web server. It has to end before the cache, which its requests need.
+// Shuts down an application's web server. The server has to end before the cache, which its requests need.
 
 import { constants } from 'node:os'
 import { nextRound } from '../util/clock.ts'

@@ -36,7 +36,7 @@ export class Backlog {
     this.#hasFreeSlot = hasFreeSlot
   }
 
-  /** Calls `begin` in a later round of the event loop. It must not throw, and must be followed by {@link end}. */
+  /** Calls `begin` in a later round of the event loop. `begin` must not throw, and must be followed by {@link end}. */
   add (begin: () => void): void {
     this.#waiting.add(begin)
     this.#releaseSoon()

@@ -9,7 +9,7 @@ export interface KeyErrorInit {
   group: string
   key: string
   cause?: unknown
-  /** The member at which it happened; absent = this one. */
+  /** The member at which the failure happened; absent = this one. */
   peerId?: PeerId | undefined
   /** How the message names that member. @default its peer id */
   displayName?: string | undefined
@@ -235,7 +235,7 @@ export class ValueTooLargeError extends KeyError {
   override name = 'ValueTooLargeError'
   /** The value has at least this size: encoding stops once it exceeds the limit. */
   readonly bytes: number
-  /** The group's `maxValueBytes` where it was loaded. */
+  /** The group's `maxValueBytes` at the member that loaded the value. */
   readonly limit: number
 
   constructor (init: KeyErrorInit & { bytes: number; limit: number }) {

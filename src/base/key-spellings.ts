@@ -118,7 +118,10 @@ export function canonicalKey (key: string): string {
   return MAY_VARY.test(unscoped) ? canonicalSpelling(unscoped) : unscoped
 }
 
-/** Shortens a key, or a part of one, that is too long. Its canonical spelling follows the digest, if that differs. */
+/**
+ * Shortens a key, or a part of one, that is too long. The canonical spelling follows the digest, if it differs from the
+ * key.
+ */
 export function shortenedCall (text: string): string {
   const digest = shortened(text)
   const canonical = digest === text ? text : canonicalSpelling(text)

@@ -73,7 +73,10 @@ export class GroupRing {
     return this.ring
   }
 
-  /** See {@link GroupTerms.memoized}. It stays while no member loads the group: a store outlives its applications. */
+  /**
+   * See {@link GroupTerms.memoized}. The value stays while no member loads the group: a store outlives its
+   * applications.
+   */
   get memoized (): GroupTerms['memoized'] {
     if (this.version !== this.view.version) this.update()
     return this.lastMemoized
@@ -101,13 +104,13 @@ export class GroupRing {
     return this.last
   }
 
-  /** See {@link GroupTerms.readsPrevious}. It stays when the member leaves: the next one runs the same code. */
+  /** See {@link GroupTerms.readsPrevious}. The flag stays when the member leaves: the next one runs the same code. */
   get readsPrevious (): boolean {
     if (this.version !== this.view.version) this.update()
     return this.wasPreviousRead
   }
 
-  /** See {@link KeyOwners.hasMakers}. It stays when the member leaves, because its values stay. */
+  /** See {@link KeyOwners.hasMakers}. The flag stays when the member leaves, because its values stay. */
   get hasMakers (): boolean {
     if (this.version !== this.view.version) this.update()
     return this.hadMakers
@@ -119,7 +122,7 @@ export class GroupRing {
     return this.hadClaims
   }
 
-  /** See {@link GroupTerms.isSource}. It stays when the member leaves, because its values stay. */
+  /** See {@link GroupTerms.isSource}. The flag stays when the member leaves, because its values stay. */
   get isSource (): boolean {
     if (this.version !== this.view.version) this.update()
     return this.wasSource || this.termsOf(this.view.self)?.isSource === true
@@ -190,8 +193,8 @@ export class GroupRing {
   }
 
   /**
-   * A member's terms; undefined = it lacks the group or announces no terms. A store announces none, so it is an owner
-   * whoever loads.
+   * A member's terms; undefined = the member lacks the group or announces no terms. A store announces none, so it is an
+   * owner whoever loads.
    */
   termsOf (member: string): GroupTerms | undefined {
     const { self, own } = this.view
@@ -234,7 +237,7 @@ export class GroupRing {
    * The members that can load a value for this node, which has no loader. A store keeps values for all members, any
    * other node only for members of weight 0.
    *
-   * @param asker - the member that wants the value. It comes first if it may load the group
+   * @param asker - the member that wants the value, which comes first if it may load the group
    */
   loaders (asker?: string): readonly string[] {
     const view = this.view
@@ -263,8 +266,8 @@ export class GroupRing {
 
   /**
    * An owner has answered that it has neither the value nor a loader: its keys fall to the members that load.
-   * @returns false = it announces no groups, as a store that found nobody to load the value, and goes on owning its
-   * keys
+   * @returns false = the owner announces no groups, as a store that found nobody to load the value, and goes on owning
+   * its keys
    */
   lacksLoader (member: string): boolean {
     const groups = this.view.groupsOf(member)

@@ -17,7 +17,7 @@ export type Refusal = (record: MemberRecord) => string | undefined
  * Checks a peer's own record. A refused peer causes a warning, and is never a member here, even if another member
  * lists it.
  *
- * @returns why the peer is refused; undefined = it may be a member
+ * @returns why the peer is refused; undefined = the peer may be a member
  */
 export function refusalOf (node: RefusalContext, { id, name, app, protocol }: MemberRecord): string | undefined {
   const { self: { app: own }, roster, view, network, dialler, displayName, warn } = node

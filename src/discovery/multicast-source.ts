@@ -148,7 +148,7 @@ export function multicastSource (
   /**
    * Waits longer for a process that is behind with its packets. Otherwise:
    * 1. The event loop of this machine's server is blocked, so this process finds no environment to take over.
-   * 2. It dials a laptop of the same user.
+   * 2. This process dials a laptop of the same user.
    * 3. The server answers, and this process has joined the wrong cluster.
    */
   function awaitLocalAnswer (waited: number): void {

@@ -39,7 +39,7 @@ const QUERIES: Record<RecordType, Query> = {
 export class NameRecords {
   readonly #hostname: string
   readonly #port: number | string | undefined
-  /** The latest answer to each query of the last round. It is reused when that query fails. */
+  /** The latest answer to each query of the last round. An answer is reused when its query fails. */
   #known = new Map<string, unknown[]>()
 
   constructor (hostname: string, port: number | string | undefined) {

@@ -49,8 +49,8 @@ export class Search {
   }
 
   /**
-   * Resolves when the first search has ended; undefined = it has. The result is its refusal, unless a running member
-   * has accepted this node: another new process may have the same wrong secret.
+   * Resolves when the first search has ended; undefined = it has ended already. The result is the search's refusal,
+   * unless a running member has accepted this node: another new process may have the same wrong secret.
    */
   get ending (): Promise<Error | undefined> | undefined {
     return this.#first?.promise

@@ -59,8 +59,8 @@ interface HeldTurn {
 }
 
 /**
- * Runs `work` while no other caller in the cluster does so under this name. It runs all the same if the turn cannot be
- * taken, because a framework can do without its cache.
+ * Runs `work` while no other caller in the cluster does so under this name. `work` runs all the same if the turn cannot
+ * be taken, because a framework can do without its cache.
  */
 export async function exclusively<T> (group: InternalGroup<unknown>, name: string, work: () => Promise<T>): Promise<T> {
   const turn = await turnOf(group, name).catch(() => undefined)
@@ -74,7 +74,7 @@ export async function exclusively<T> (group: InternalGroup<unknown>, name: strin
 export class Runs {
   readonly #turns: InternalGroup<unknown>
   readonly #hedge: number
-  /** The entries for which this process waits. Its callers share one wait. */
+  /** The entries for which this process waits. The callers for one entry share one wait. */
   readonly #waits = new Map<string, Promise<unknown>>()
   readonly #held = new Map<string, HeldTurn>()
   /** The entries that may have a marker. */
@@ -109,8 +109,8 @@ export class Runs {
   }
 
   /**
-   * Whether this caller is the one in the cluster that renews a stale entry. It then has the turn, so that a caller who
-   * cannot use the stale entry can wait for the new one.
+   * Whether this caller is the one in the cluster that renews a stale entry. The caller then has the turn, so that a
+   * caller who cannot use the stale entry can wait for the new one.
    *
    * @param version - tells the stale entry from earlier ones
    * @param time - milliseconds after which another caller may try

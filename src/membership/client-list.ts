@@ -1,4 +1,4 @@
-// The other client-only members, as a client knows them. It has no contact with them, so it takes the word of one
+// The other client-only members, as a client knows them. A client has no contact with them, so it takes the word of one
 // owner, its reporter: see client-news.ts.
 
 import { isDeepStrictEqual } from 'node:util'
@@ -22,7 +22,7 @@ export class ClientList {
   /** The owner that has last sent a whole list. Only its changes fit that list. */
   #reporter: string | undefined
   /**
-   * The version of the reporter's table in the last batch that has arrived. It reveals this race:
+   * The version of the reporter's table in the last batch that has arrived. The version reveals this race:
    * 1. A batch says that a client is dead. Its stream is lost while it is under way.
    * 2. A later batch, on a new stream, says that the client is back.
    * 3. The first batch arrives after all. The reporter's next one builds on a later version, and is refused.
@@ -60,8 +60,8 @@ export class ClientList {
   }
 
   /**
-   * Applies a record from a member table. The word of a client counts only for itself, and only without an owner. That
-   * of an owner counts only without a reporter, which would never retract a client that it has not named.
+   * Applies a record from a member table. The word of a client counts only for itself, and only without an owner. The
+   * word of an owner counts only without a reporter, which would never retract a client that it has not named.
    */
   learn (from: string, record: MemberRecord): void {
     const { table, states } = this.#init

@@ -67,7 +67,7 @@ export class ClientRole {
 
   /**
    * A client without a reporter gets no news, so it asks an owner, or else another client. Otherwise:
-   * 1. Its reporter ends, and a new owner joins.
+   * 1. The client's reporter ends, and a new owner joins.
    * 2. The other owners take the new one for its reporter, but the two have never heard of each other.
    */
   #seekReporter (): void {

@@ -1,4 +1,4 @@
-// What the parts of the membership act with. It all comes from outside, so that they also run in virtual time.
+// What the parts of the membership act with. Everything comes from outside, so that they also run in virtual time.
 
 import type { Timing } from '../base/types/groupcache.ts'
 import type { Clock } from '../util/clock.ts'
@@ -57,7 +57,9 @@ export interface MembershipTransport {
    * @returns whether the client has taken it
    */
   report (id: string, news: NewsBatch): Promise<boolean>
-  /** Connects, unless connected. 'refused' = its host answers that nothing listens there, or another peer does. */
+  /**
+   * Connects, unless connected. 'refused' = the member's host answers that nothing listens there, or another peer does.
+   */
   connect (id: string): Promise<'connected' | 'refused' | 'failed'>
   isConnected (id: string): boolean
   /** Whether a connection to a member is on its way, or has just been made. Absent = this node cannot tell. */

@@ -14,8 +14,8 @@ export interface MemberRecord {
   /** Only the member itself raises this, to refute what is said about it. */
   readonly incarnation: number
   /**
-   * When its process took the name, in milliseconds of the wall clock since 1970: of two live processes the older one
-   * has the name. It is compared only with the `since` of other processes.
+   * When the member's process took the name, in milliseconds of the wall clock since 1970: of two live processes the
+   * older one has the name. The time is compared only with the `since` of other processes.
    */
   readonly since: number
   /** Multiaddrs, peer id included. */
@@ -26,7 +26,7 @@ export interface MemberRecord {
    */
   readonly app?: string
   /**
-   * The member's groups, as the cluster layer writes them; absent = it is assumed to have every group.
+   * The member's groups, as the cluster layer writes them; absent = the member is assumed to have every group.
    */
   readonly groups?: string
   /** Of a store: the settings that it has adopted for its groups, written like {@link groups}. */
@@ -42,18 +42,18 @@ export interface MemberRecord {
   /** Host and pid of a member without a name, for display. */
   readonly label?: string
   /**
-   * 'none' = the member keeps no values, so removals do not wait for it; otherwise 'held'. It also counts when
+   * 'none' = the member keeps no values, so removals do not wait for it; otherwise 'held'. The field also counts when
    * another member passes it on.
    */
   readonly lease?: string | undefined
   /**
-   * 'client' = the user gave the member weight 0. 'owner' = any other member, also while it owns no keys. It also
-   * counts when another member passes it on.
+   * 'client' = the user gave the member weight 0. 'owner' = any other member, also while it owns no keys. The field
+   * also counts when another member passes it on.
    */
   readonly role?: string | undefined
   /** 'false' = the user has turned caching off, so the member never has a value, and its weight stays 0. */
   readonly enabled?: string
-  /** The id of the worker thread that the member runs in; absent = it runs in a main thread. */
+  /** The id of the worker thread that the member runs in; absent = the member runs in a main thread. */
   readonly thread?: string
   /** The newest version of the request protocol that the member speaks; see rpc/wire/versions.ts. */
   readonly protocol?: string

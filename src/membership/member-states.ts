@@ -30,7 +30,7 @@ interface MemberStatesInit extends MembershipContext {
 }
 
 /**
- * A node that is alone can ask only the first member that it meets, its sponsor, who else there is. It trusts the
+ * A node that is alone can ask only the first member that it meets, its sponsor, who else there is. The node trusts the
  * sponsor's tables for this many milliseconds. Otherwise a new member would own far too many keys until it had met all
  * the others; and nodes that start together have to meet only their seed.
  */

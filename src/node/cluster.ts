@@ -292,7 +292,7 @@ export class Cluster {
     this.#guard.stop()
     if (this.#topology !== undefined) registrar.unregister(this.#topology)
     await Promise.all([this.core.network.stop(), this.#exchange.stop(), this.#pathProbe.stop()])
-    // manual members stay: it was the user who named them
+    // manual members stay, because the user has named them
     if (this.#gossip !== undefined) this.core.roster.clear()
   }
 
@@ -311,7 +311,7 @@ export class Cluster {
       (this.view.has(id) && (this.#gossip !== undefined || this.#dialler.isConnected(peer)))
   }
 
-  /** Why discovery need not dial an address; undefined = it should. */
+  /** Why discovery need not dial an address; undefined = discovery should dial. */
   whose (address: Multiaddr): Whose | undefined {
     const id = this.admission.idOf(address)
     if (id === this.view.self) return 'own'

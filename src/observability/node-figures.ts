@@ -1,6 +1,6 @@
 // Collects the figures that this node reports to the live page, the log and the metrics: the counters of its groups
-// and, only while somebody watches, the most requested keys and the delay of the event loop. It also keeps ten minutes
-// of totals, for a page that is opened after an incident.
+// and, only while somebody watches, the most requested keys and the delay of the event loop. This file also keeps ten
+// minutes of totals, for a page that is opened after an incident.
 
 import { HTTP_SERVER_GROUPS } from '../util/constants.ts'
 import VERSION from '../util/version.js'
@@ -117,7 +117,7 @@ export class NodeFigures {
     try {
       this.#rss = process.memoryUsage.rss()
     } catch {
-      // reading it needs a free file descriptor; the last value stays
+      // the reading needs a free file descriptor; the last value stays
     }
     return {
       version: VERSION,

@@ -114,7 +114,10 @@ export function nodeMetrics (
     Object.fromEntries(figures.groups().map(group =>
       [group.name, group[field as Exclude<keyof GroupNumbers, 'uncachedCalls'>]]))
 
-  /** By group, its figures when the metrics were last read. Empty once it is closed: a new one may take its name. */
+  /**
+   * The figures of each group when the metrics were last read. Empty once the group is closed: a new one may take its
+   * name.
+   */
   const lastRead = new Map<string, MetricValues>()
   let lastWrites = { rejected: 0, overdue: 0 }
   // registered first, so that it is read first, because it also brings the counters up to date. Calculated counters

@@ -33,7 +33,9 @@ export interface Transfer {
   readonly onStored?: (batch: PackedBatch, refused: readonly number[]) => void
 }
 
-/** 'done' = the receiver has all values, or has no use for them. 'failed' = it did not answer the last offer. */
+/**
+ * 'done' = the receiver has all values, or has no use for them. 'failed' = the receiver did not answer the last offer.
+ */
 export type Outcome = 'done' | 'incomplete' | 'failed'
 
 interface OpenOffer { readonly transfer: Transfer, readonly isOver: () => boolean, batch?: PackedBatch | undefined }

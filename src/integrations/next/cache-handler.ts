@@ -21,7 +21,7 @@ import type {
 const TAGS_HEADER = 'x-next-cache-tags'
 /**
  * Milliseconds that other processes wait for the first render of a route, and for the first fetch of an address. Short,
- * because Next.js sets nothing if that fails.
+ * because Next.js sets nothing if the render or fetch fails.
  */
 const RENDER_WAIT = 500
 const FETCH_WAIT = 150

@@ -1,5 +1,5 @@
-// The driver interface of unstorage. It starts its member only at the first call, because Nitro also creates its
-// drivers while it builds.
+// The driver interface of unstorage. The driver starts its member only at the first call, because Nitro also creates
+// its drivers while it builds.
 
 import { NotStartedError } from '@libp2p/interface'
 import { openGroup } from './groups.ts'

@@ -9,11 +9,14 @@ const READ_DELAY = 100
 
 /** The fields that the driver reads. Times are milliseconds since 1970. */
 export interface NitroEntry {
-  /** When its function ended. Nitro compares its age with `maxAge`. */
+  /** When the entry's function ended. Nitro compares the entry's age with `maxAge`. */
   readonly mtime: number
   /** A digest of the function and its options. */
   readonly integrity: unknown
-  /** When its function began, plus the `maxAge` of the options. Absent if Nitro had no entry that it could serve. */
+  /**
+   * When the entry's function began, plus the `maxAge` of the options. Absent if Nitro had no entry that it could
+   * serve.
+   */
   readonly expires?: unknown
   /** Seconds, from `getMaxAge` in Nitro 3. */
   readonly maxAge?: unknown
@@ -40,13 +43,13 @@ export interface StoredEntry {
   readonly readAt?: number | undefined
   /** When Nitro begins to renew it, or with `isUncertain`, when it may begin. */
   readonly staleAt?: number | undefined
-  /** The options of its function were unknown. */
+  /** The options of the entry's function were unknown. */
   readonly isUncertain?: boolean | undefined
   /** See {@link Policy}. */
   readonly isNeverStale?: boolean | undefined
   /** Passes the options on to the processes that read the entry. */
   readonly policy?: Policy | undefined
-  /** When its ttl ends. */
+  /** When the entry's ttl ends. */
   readonly endsAt?: number | undefined
   /** When `expire()` was called. */
   readonly expiredAt?: number | undefined

@@ -1,5 +1,6 @@
-// Produces the events of `GET /v1/cluster`. It asks all members for their figures once a second, and adds them up. A
-// monitor starts with its first subscriber and stops with its last, so no member is asked while nobody is watching.
+// Produces the events of `GET /v1/cluster`. The monitor asks all members for their figures once a second, and adds them
+// up. A monitor starts with its first subscriber and stops with its last, so no member is asked while nobody is
+// watching.
 //
 //   history   at first, and again when a member reports more of the time before monitoring began
 //   curves    every ten seconds: each member's gets per second, by peer id

@@ -22,7 +22,7 @@ export interface MemberMeasurements {
   uptime: number
   /** The round trip of a request for its figures; undefined for the member that asks. */
   took: number | undefined
-  /** The longest delay of its event loop, and the number of seconds with a delay over HIGH_DELAY. */
+  /** The longest delay of the member's event loop, and the number of seconds with a delay over HIGH_DELAY. */
   delay: number
   delayedSeconds: number
   /**
@@ -73,8 +73,8 @@ const BUSY = { factor: 3, gets: 3_000 }
 /** If this share of a group's gets fails, the finding is 'bad'. */
 const BAD_FAILURE_SHARE = 0.1
 /**
- * A group counts as mostly missing when its hit rate falls below `from`, and until it reaches `until` again. That
- * requires at least `gets` gets in the last half minute.
+ * A group counts as mostly missing when its hit rate falls below `from`, and until it reaches `until` again. The
+ * finding requires at least `gets` gets in the last half minute.
  */
 const MOSTLY_MISSES = { from: 0.4, until: 0.5, gets: 50 }
 
@@ -137,7 +137,10 @@ export const warning = (text: string, help: Help, level: Finding['level'] = 'war
 const note = (text: string): Finding => ({ level: 'note', text })
 export const AWAITED = note('writes are waiting for it')
 
-/** Returns a function that lists a member's findings, the worst first. It compares the member with all of `members`. */
+/**
+ * Returns a function that lists a member's findings, the worst first. The function compares the member with all of
+ * `members`.
+ */
 export function memberFindings (members: readonly MemberFacts[]): (member: MemberFacts) => Finding[] {
   const present = members.filter(isPresent)
   const reports = present.flatMap(({ measured }) => measured ?? [])
