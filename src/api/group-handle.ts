@@ -348,7 +348,7 @@ export class GroupHandle<V> implements Group<V> {
     const setting = tracedRemoval([{ group, kind: 'set', keys: [key] }], () =>
       peers.removals.set(newValue, wait, signal, bulk, onLost))
     if (onLost !== undefined) setting.catch(onLost)
-    return removing === false ? setting : this.#spellings.during(key, Promise.all([removing, setting]))
+    return removing === false ? setting : this.#spellings.trackSet(key, Promise.all([removing, setting]))
   }
 
   setMany (entries: Iterable<readonly [string, V]>, options?: SetOptions): Promise<void> {

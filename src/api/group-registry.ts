@@ -46,7 +46,7 @@ export class GroupRegistry {
     this.#verifier = new Verifier(node.monitor.onMismatch)
     node.events.on('ring', this.#onRing).on('groups', this.#onAnnouncement)
     if (settings.store) {
-      groups.makeOnDemand(name => this.#create(name, storeSettings(view.ringOf(name).lastTerms), true))
+      groups.makeOnDemand(name => this.#createGroup(name, storeSettings(view.ringOf(name).lastTerms), true))
     }
   }
 
@@ -68,10 +68,10 @@ export class GroupRegistry {
     const isOnlyNamed = options === undefined || Object.values(options).every(value => value === undefined)
     const existing = groups.get(name) as CacheGroup<V> | undefined
     if (!isOnlyNamed) {
-      if (existing !== undefined) this.#reconfigure(existing, options, settings)
+      if (existing !== undefined) this.#reconfigureGroup(existing, options, settings)
       else memory.reserve(name, options.maxBytes === undefined ? undefined : settings.maxBytes)
     }
-    return this.#handleOf(existing ?? this.#create(name, settings, isOnlyNamed))
+    return this.#handleOf(existing ?? this.#createGroup(name, settings, isOnlyNamed))
   }
 
   /** Warns if another member has different settings for a group. @param only - the one group that has changed */
@@ -129,7 +129,7 @@ export class GroupRegistry {
   }
 
   /** @param isOnlyNamed - the group is created by name alone, and may get its options later */
-  #create<V> (name: string, settings: GroupSettings<V>, isOnlyNamed: boolean): CacheGroup<V> {
+  #createGroup<V> (name: string, settings: GroupSettings<V>, isOnlyNamed: boolean): CacheGroup<V> {
     const { groups, memory, cluster, monitor, folder, clock, random, log } = this.#node
     const group = new CacheGroup(name, settings, cluster.core.peersOf(name), {
       cluster: this.#node.settings.cluster,
@@ -154,7 +154,7 @@ export class GroupRegistry {
   }
 
   /** @throws DuplicateGroupError */
-  #reconfigure<V> (group: CacheGroup<V>, options: GroupOptions<V>, settings: GroupSettings<V>): void {
+  #reconfigureGroup<V> (group: CacheGroup<V>, options: GroupOptions<V>, settings: GroupSettings<V>): void {
     const { memory, cluster, folder } = this.#node
     const { name, format, isOnlyNamed: isFirst } = group
     const mayExist = isFirst || settings.replace || isSecondCopy(group.settings.memoized, settings.memoized)
@@ -168,7 +168,7 @@ export class GroupRegistry {
     if (options.version !== undefined) given.push(['isVersionGiven', true])
     if (options.classes !== undefined) given.push(['codec', settings.codec], ['clone', settings.clone])
     group.reconfigure(replacesAll ? settings : { ...group.settings, ...Object.fromEntries(given) })
-    cluster.reconfigured(name, isFirst ? settings.source : undefined)
+    cluster.updateGroup(name, isFirst ? settings.source : undefined)
     if (isFirst && group.format !== format) folder?.restore(name)
     this.#compareSettings(group)
   }

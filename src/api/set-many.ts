@@ -64,11 +64,11 @@ export async function setMany<V> (
     typeof ttl === 'number' ? ttl < 0 : isTemporalDuration(ttl) && ttl.sign < 0
   // a removal that began late would overtake the sets of later calls
   const removed = [...all.keys()].filter(key => isOver(optionsFor(key)) && bulk.keys.delete(key))
-  const sets = [...removed.map(setKey), peers.removals.setMany(bulk, end => pace(group, bulk, setKey, end))]
+  const sets = [...removed.map(setKey), peers.removals.setMany(bulk, end => paceSets(group, bulk, setKey, end))]
   const setting = Promise.all(sets)
   // a later write to another spelling must also reach the sets that have not begun
   const waiting = areCalls ? [...bulk.keys].filter(key => aliasesOf(key).length > 0) : []
-  await Promise.all([setting, ...waiting.map(key => spellings.during(key, setting))])
+  await Promise.all([setting, ...waiting.map(key => spellings.trackSet(key, setting))])
   for (const key of all.keys()) if (failures.has(key)) throw failures.get(key)
 }
 
@@ -80,7 +80,7 @@ function earlierSpellings (keys: readonly string[]): Set<string> {
 }
 
 /** Begins as many sets in this tick as the limits allow, and resolves when all have ended. */
-async function pace<V> (
+async function paceSets<V> (
   group: CacheGroup<V>, bulk: Bulk, set: (key: string) => Promise<unknown>, onBegun: () => void
 ): Promise<void> {
   const { keys, hurried } = bulk

@@ -101,11 +101,11 @@ export class Deployments {
    * Call this if no production member on this machine has answered in time. The order of the answers must not matter:
    * processes without NODE_ENV that start together have dialled each other, and would connect two environments.
    */
-  decide (): void {
+  decideEnvironment (): void {
     if (!this.isUndecided) return
     const [model] = [...this.#heard.values()].filter(each => each.isLocal && isSet(each))
       .sort((a, b) => String(a.environment) < String(b.environment) ? -1 : 1)
-    if (model !== undefined && this.own.environment === '') this.#adopt(model)
+    if (model !== undefined && this.own.environment === '') this.#adoptEnvironment(model)
     else this.own = { ...this.own, stage: 'other' }
   }
 
@@ -163,15 +163,15 @@ export class Deployments {
     if (isSet(own)) return
     if (own.environment === '' && isSet(other)) {
       const isBound = this.#heard.values().some(each => areApart(each, other) && isMember(each.id))
-      // production is preferred, so another environment has to wait for decide()
+      // production is preferred, so another environment has to wait for decideEnvironment()
       const isDue = !this.isUndecided || other.stage === 'production' || wasDialled || isMember(other.id)
-      if (isDue && !isBound) this.#adopt(other)
+      if (isDue && !isBound) this.#adoptEnvironment(other)
     } else if (own.kind !== undefined && own.kind === other.kind && other.stage !== 'undecided') {
-      if (other.stage !== own.stage && (other.stage === 'production' || this.isUndecided)) this.#adopt(other)
+      if (other.stage !== own.stage && (other.stage === 'production' || this.isUndecided)) this.#adoptEnvironment(other)
     }
   }
 
-  #adopt ({ kind, stage, user, environment }: Deployment): void {
+  #adoptEnvironment ({ kind, stage, user, environment }: Deployment): void {
     const { own } = this
     this.own = {
       kind: own.kind,

@@ -155,7 +155,7 @@ export function multicastSource (
     if (deployments.isUndecided && (waited === 0 || (waited < MAX_LOCAL_ANSWER_TIME && hasUnreadPackets()))) {
       waits.after(LOCAL_ANSWER_TIME, () => { awaitLocalAnswer(waited + LOCAL_ANSWER_TIME) })
     } else {
-      updating(() => { deployments.decide() })
+      updating(() => { deployments.decideEnvironment() })
       localSearch.resolve()
     }
   }

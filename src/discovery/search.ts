@@ -95,12 +95,12 @@ export class Search {
     this.#clock.clearTimeout(this.#timer)
     this.#isCutOff ||= this.#first !== undefined
     this.#hasWaited = false
-    this.#end()
+    this.#endSearch()
   }
 
   readonly onAllAnswered = (): void => {
     this.hasAnswers = this.#hasWaited = true
-    this.#check()
+    this.#checkProgress()
   }
 
   /** A member has joined. */
@@ -117,8 +117,8 @@ export class Search {
    */
   onSettledMember (namesAll: boolean): void {
     this.hasAnswers = this.#hasSettledMember = true
-    if (namesAll) this.#end()
-    this.#check()
+    if (namesAll) this.#endSearch()
+    this.#checkProgress()
   }
 
   /** Keeps the search open while a source is asked, or an address from it is dialled. @returns `work` */
@@ -128,7 +128,7 @@ export class Search {
       // a source that has its list dials it in the same round of the event loop
       nextRound(() => {
         this.#pending--
-        this.#check()
+        this.#checkProgress()
       })
     }
     work.then(end, (err: unknown) => {
@@ -176,12 +176,12 @@ export class Search {
     warn('GROUPCACHE_DISCOVERY_FAILED', `${problem}. Until it succeeds, writes resolve without reaching them`)
   }
 
-  #check (): void {
-    if (this.hasAnswers && this.#pending === 0) this.#end()
+  #checkProgress (): void {
+    if (this.hasAnswers && this.#pending === 0) this.#endSearch()
     this.#onChange()
   }
 
-  #end (): void {
+  #endSearch (): void {
     if (this.#first === undefined) return
     const refusal = this.#hasSettledMember ? undefined : this.#refusal
     if (refusal !== undefined) this.#settledAt = this.#clock.now() + START_SPREAD

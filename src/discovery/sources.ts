@@ -79,7 +79,7 @@ export class Sources {
   async start (): Promise<void> {
     const { discovery, context: { log } } = this.#init
     if (discovery.length === 0) log('there is no discovery source: not looking for members')
-    await Promise.all(discovery.map((create, i) => this.#isolated(i, 'start', async () => {
+    await Promise.all(discovery.map((create, i) => this.#runStep(i, 'start', async () => {
       const source: unknown = create(this.#contextOf(this.#found[i] as Findings))
       if (!isSource(source)) throw new TypeError(`expected an object with start() and stop(), got ${show(source)}`)
       this.#running.push([i, source])
@@ -91,12 +91,12 @@ export class Sources {
   async stop (): Promise<void> {
     for (const list of this.#lists.splice(0)) list.stop()
     await Promise.all(
-      this.#running.splice(0).map(([i, source]) => this.#isolated(i, 'stop', async () => source.stop()))
+      this.#running.splice(0).map(([i, source]) => this.#runStep(i, 'stop', async () => source.stop()))
     )
   }
 
   /** Waits for a step of source number `i`, but not for long, and only reports a failure. */
-  async #isolated (i: number, step: 'start' | 'stop', work: () => Promise<void>): Promise<void> {
+  async #runStep (i: number, step: 'start' | 'stop', work: () => Promise<void>): Promise<void> {
     const { discovery, clock, context: { log } } = this.#init
     const what = `discovery source ${i + 1} of ${discovery.length}`
     await within(clock, SOURCE_TIMEOUT, work(), () => { log.error(`${what} is slow to ${step}, continuing`) })

@@ -96,7 +96,7 @@ export class Runs {
     name: string, read: () => Promise<E | undefined>, pace: Pace
   ): Promise<E | undefined> {
     if (!this.#waits.has(name) && !this.#held.has(name)) {
-      const waiting = this.#wait(name, read, pace).finally(() => this.#waits.delete(name))
+      const waiting = this.#awaitEntry(name, read, pace).finally(() => this.#waits.delete(name))
       this.#waits.set(name, waiting)
       return waiting
     }
@@ -118,7 +118,7 @@ export class Runs {
   async mayRenew (name: string, version: number, pace: Pace, time = this.waitOf(name, pace)): Promise<boolean> {
     return this.#isFirst(name, version, time, async () => {
       const turn = this.#held.has(name) ? undefined : await this.#turnWithin(name, this.#hedge)
-      if (turn !== undefined && 'release' in turn) this.#hold(name, turn, pace, () => { this.passOn(name) })
+      if (turn !== undefined && 'release' in turn) this.#holdTurn(name, turn, pace, () => { this.passOn(name) })
     })
   }
 
@@ -145,7 +145,7 @@ export class Runs {
    * because afterwards the entry may have been removed.
    */
   async store (name: string, entry: object, storing: Promise<void>): Promise<void> {
-    const held = this.#take(name)
+    const held = this.#takeHeldTurn(name)
     const timer = held && systemClock.setTimeout(() => { end(held, entry) }, held.wasHedged ? 0 : this.#hedge)
     // if the marker stays, the next miss only runs its function without waiting
     if (this.#overdue.delete(name)) this.#turns.remove(name).catch(() => {})
@@ -160,12 +160,12 @@ export class Runs {
 
   /** Ends a run that has failed. All who wait run the function themselves. */
   fail (name: string): void {
-    end(this.#take(name), FAILED)
+    end(this.#takeHeldTurn(name), FAILED)
   }
 
   /** Ends a run whose result is not wanted. One of those who wait takes the turn. */
   passOn (name: string): void {
-    end(this.#take(name))
+    end(this.#takeHeldTurn(name))
   }
 
   noteDuration (name: string, category: string, took: number | undefined): void {
@@ -178,7 +178,9 @@ export class Runs {
     return Math.min(MAX_WAIT, Math.max(minWait, WAIT_FACTOR * took))
   }
 
-  async #wait<E extends object> (name: string, read: () => Promise<E | undefined>, pace: Pace): Promise<E | undefined> {
+  async #awaitEntry<E extends object> (
+    name: string, read: () => Promise<E | undefined>, pace: Pace
+  ): Promise<E | undefined> {
     let isFirstTurn = pace.mayOnlyRead === true
     // the holder's own timer has to end an unused turn first
     let deadline = systemClock.now() + this.waitOf(name, pace) + (isFirstTurn ? this.#hedge : 0)
@@ -195,7 +197,7 @@ export class Runs {
         })
         if (entry !== undefined) settle(turn, STORED)
         else if (isFirstTurn) this.#holdFirst(name, turn, pace, wasHedged)
-        else this.#hold(name, turn, pace, () => { this.#giveUp(name) }, wasHedged)
+        else this.#holdTurn(name, turn, pace, () => { this.#giveUp(name) }, wasHedged)
         return entry
       }
       const outcome = turn.value as TurnOutcome<E>
@@ -225,7 +227,7 @@ export class Runs {
     })
   }
 
-  #hold (name: string, claim: Claim<unknown>, pace: Pace, onOverdue: () => void, wasHedged = false): HeldTurn {
+  #holdTurn (name: string, claim: Claim<unknown>, pace: Pace, onOverdue: () => void, wasHedged = false): HeldTurn {
     this.passOn(name)
     const timer = systemClock.setTimeout(onOverdue, this.waitOf(name, pace))
     const held = { claim, timer, wasHedged, ended: Promise.withResolvers<void>() }
@@ -234,8 +236,8 @@ export class Runs {
   }
 
   #holdFirst (name: string, claim: Claim<unknown>, pace: Pace, wasHedged: boolean): void {
-    const onUnused = (): void => { end(this.#take(name), UNUSED) }
-    const held = this.#hold(name, claim, pace, onUnused, wasHedged)
+    const onUnused = (): void => { end(this.#takeHeldTurn(name), UNUSED) }
+    const held = this.#holdTurn(name, claim, pace, onUnused, wasHedged)
     held.extend = () => {
       held.extend = undefined
       systemClock.clearTimeout(held.timer)
@@ -245,10 +247,10 @@ export class Runs {
 
   #giveUp (name: string): void {
     this.#overdue.set(name, true)
-    end(this.#take(name), OVERDUE)
+    end(this.#takeHeldTurn(name), OVERDUE)
   }
 
-  #take (name: string): HeldTurn | undefined {
+  #takeHeldTurn (name: string): HeldTurn | undefined {
     const held = this.#held.get(name)
     systemClock.clearTimeout(held?.timer)
     this.#held.delete(name)

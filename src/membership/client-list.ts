@@ -55,7 +55,7 @@ export class ClientList {
     if (this.#reporter !== from || since > this.#version) return false
     this.#version = version
     // whatever their incarnations: an earlier reporter may have declared a live client dead
-    for (const record of records.filter(this.takes)) this.#replace(this.#adopt(record))
+    for (const record of records.filter(this.takes)) this.#replaceRecord(this.#adoptRecord(record))
     return true
   }
 
@@ -70,9 +70,9 @@ export class ClientList {
       ? table.isMember(from) || !this.#hasOwner
       : table.isMember(from) && !this.hasReporter
     if (!isBelieved) return
-    const adopted = this.#adopt(record)
+    const adopted = this.#adoptRecord(record)
     const known = this.#list.get(record.id)
-    if (known === undefined || !supersedes(known, adopted)) this.#replace(adopted)
+    if (known === undefined || !supersedes(known, adopted)) this.#replaceRecord(adopted)
     if (record.id === from && !this.#hasOwner) this.#connectedOnly.add(from)
   }
 
@@ -83,7 +83,7 @@ export class ClientList {
 
   disconnected (id: string): void {
     const record = this.#list.get(id)
-    if (this.#connectedOnly.delete(id) && isPresent(record)) this.#drop(record)
+    if (this.#connectedOnly.delete(id) && isPresent(record)) this.#dropClient(record)
   }
 
   /** Deletes the record of a member that has turned out to be an owner. */
@@ -114,7 +114,7 @@ export class ClientList {
    * Returns a record with the metadata that is known of its client. This node may have watched it so far, if an
    * earlier process with that id was an owner.
    */
-  #adopt (record: MemberRecord): MemberRecord {
+  #adoptRecord (record: MemberRecord): MemberRecord {
     const { table, states, clock } = this.#init
     const watched = table.get(record.id)
     const known = watched ?? this.#list.get(record.id)
@@ -123,7 +123,7 @@ export class ClientList {
     return isDescribed(record) ? record : asRelayed(record, known)
   }
 
-  #replace (record: MemberRecord): void {
+  #replaceRecord (record: MemberRecord): void {
     const { clock, onChange } = this.#init
     const known = this.#list.get(record.id)
     this.#connectedOnly.delete(record.id)
@@ -139,12 +139,12 @@ export class ClientList {
     this.#reporter = undefined
     for (const record of this.#list.present().filter(({ id }) => !named.has(id))) {
       if (this.#init.transport.isConnected(record.id)) this.#connectedOnly.add(record.id)
-      else this.#drop(record)
+      else this.#dropClient(record)
     }
   }
 
   /** The client may be alive, so any later record brings it back. */
-  #drop (record: MemberRecord): void {
+  #dropClient (record: MemberRecord): void {
     this.#list.delete(record.id)
     this.#init.onChange({ kind: 'leave', member: { ...record, state: 'left' } })
   }

@@ -102,7 +102,7 @@ export class MemberStates {
   /** Applies a record that comes from the member itself. @returns whether that member was unknown */
   applyOwn (record: MemberRecord): boolean {
     this.offerSponsor(record)
-    return this.#apply(record, { isOwn: true })
+    return this.#applyRecord(record, { isOwn: true })
   }
 
   /**
@@ -121,7 +121,7 @@ export class MemberStates {
     const known = this.#init.table.get(record.id)
     const isAccusation = record.state === 'suspect' || record.state === 'dead'
     if (known !== undefined && isAccusation) this.applyAccusation(from, record)
-    else this.#apply(isDescribed(record) ? record : asRelayed(record, known), { isOwn: isDescribed(record) })
+    else this.#applyRecord(isDescribed(record) ? record : asRelayed(record, known), { isOwn: isDescribed(record) })
   }
 
   /** Stops watching a member, without a verdict on it. */
@@ -137,14 +137,14 @@ export class MemberStates {
     this.#lastProbed.delete(id)
   }
 
-  #apply (record: MemberRecord, { isOwn = false, hasEnded = false } = {}): boolean {
+  #applyRecord (record: MemberRecord, { isOwn = false, hasEnded = false } = {}): boolean {
     const { table, clock, timers, detector, candidates, onChange } = this.#init
     const { id, state } = record
     const known = table.get(id)
     const was = isPresent(known)
     const is = isPresent(record)
     if (!table.merge(record, clock.now())) {
-      if (isOwn && was && known.incarnation === record.incarnation) this.#complete(known, record)
+      if (isOwn && was && known.incarnation === record.incarnation) this.#completeRecord(known, record)
       return false
     }
     if (state !== 'suspect') this.#endSuspicion(id)
@@ -168,7 +168,7 @@ export class MemberStates {
    * 1. A peer relays the member's record, and leaves the metadata out.
    * 2. The member sends its whole record, which is ignored because it has the same incarnation.
    */
-  #complete (known: MemberRecord, own: MemberRecord): void {
+  #completeRecord (known: MemberRecord, own: MemberRecord): void {
     const { table, detector, onChange } = this.#init
     const member = describedBy(own, known)
     if (member === known) return
@@ -184,7 +184,9 @@ export class MemberStates {
     const known = table.get(id)
     let record = asRelayed(relayed, known)
     // a later process with the same id has another `since`
-    if (relayed.state === 'left' && relayed.since === known?.since && table.isMember(from)) this.#check(known, record)
+    if (relayed.state === 'left' && relayed.since === known?.since && table.isMember(from)) {
+      this.#checkReport(known, record)
+    }
     // the peer may just have lost sight of the member, so a death counts as a suspicion, which a live member refutes
     if (isPresent(known) && !isPresent(record)) record = { ...record, state: 'suspect' }
     if (known !== undefined && !supersedes(record, known)) {
@@ -199,7 +201,7 @@ export class MemberStates {
       if (isPresent(record)) candidates.add(record)
       return false
     }
-    const isNew = this.#apply(record)
+    const isNew = this.#applyRecord(record)
     // a peer that relays a suspicion is no further accuser
     if (record.state === 'suspect' && table.get(id) === record) this.#suspicions.begin(id, awake.now())
     return isNew
@@ -214,12 +216,12 @@ export class MemberStates {
     const record = describedBy(known, received)
     if (state === 'dead' && known.state === 'dead' && incarnation >= known.incarnation) timers.cancel(`dead ${id}`)
     if (state === 'dead' && isPresent(known)) {
-      this.#check(known, record)
+      this.#checkReport(known, record)
     } else if (isPresent(record) && !this.#isTrusted(accuser, known)) {
       // the accuser believes that the member is back
       if (supersedes(record, known)) candidates.add(record)
     } else {
-      this.#apply(record)
+      this.#applyRecord(record)
       if (state === 'suspect' && table.get(id)?.state === state) {
         this.#suspicions.accuse(id, accuser, awake.now())
       }
@@ -227,23 +229,23 @@ export class MemberStates {
   }
 
   /** Probes a member that is said to have gone. The report may be wrong, even about a suspect, and a probe is cheap. */
-  #check (known: MemberRecord, report: MemberRecord): void {
+  #checkReport (known: MemberRecord, report: MemberRecord): void {
     if (!isPresent(known) || !supersedes(report, this.#reported.get(known.id) ?? known)) return
     this.#reported.set(known.id, report)
     void this.#init.detector.probe(known.id)
   }
 
   /** A member has answered a probe. @returns whether others still suspect it, so that it should refute */
-  answered (id: string): boolean {
+  noteAnswer (id: string): boolean {
     const { table, awake } = this.#init
     table.meet(id)
     this.#lastProbed.delete(id)
-    const isSuspected = this.#suspicions.heard(id, awake.now())
+    const isSuspected = this.#suspicions.restartTimeout(id, awake.now())
     return this.#reported.delete(id) || isSuspected
   }
 
   /** A member has answered neither a direct nor an indirect probe. */
-  silent (id: string): void {
+  noteSilence (id: string): void {
     const { self, table, awake, accuse, transport } = this.#init
     const known = table.get(id)
     if (!isPresent(known)) return
@@ -251,13 +253,13 @@ export class MemberStates {
     this.#reported.delete(id)
     // a newer record of the member may have arrived since that report
     if (reported !== undefined && supersedes(reported, known)) {
-      this.#apply(reported)
+      this.#applyRecord(reported)
     } else if (this.#lastProbed.has(id)) {
       // the suspicion goes on, so the verdict follows the first probe after a write has begun to wait
       if (transport.isHarmlesslyBlocked?.(id) !== true) this.declareDead(id)
     } else {
       const record: MemberRecord = { ...known, state: 'suspect' }
-      this.#apply(record)
+      this.#applyRecord(record)
       if (this.#suspicions.accuse(id, self, awake.now())) accuse(record)
     }
   }
@@ -272,11 +274,11 @@ export class MemberStates {
     if (!isPresent(known)) return
     const reported = this.#reported.get(id)
     if (reported?.state === 'left' && supersedes(reported, known)) {
-      this.#apply(reported)
+      this.#applyRecord(reported)
       return
     }
     const record: MemberRecord = { ...known, state: 'dead' }
-    this.#apply(record, { hasEnded })
+    this.#applyRecord(record, { hasEnded })
     const { perMember, max } = hasEnded ? DEATH_DELAY.ended : DEATH_DELAY.silent
     const delay = random() * Math.min(max, perMember * table.presentCount)
     timers.after(delay, () => { accuse(record) }, `dead ${id}`)
@@ -288,7 +290,7 @@ export class MemberStates {
     if (waits.has(this.#suspicions)) return
     waits.after(timing.probeInterval, () => {
       // clients gossip no suspicion, so they confirm none
-      for (const id of this.#suspicions.due(awake.now(), detector.ownerCount + 1).slice(0, MAX_LAST_PROBES)) {
+      for (const id of this.#suspicions.listDue(awake.now(), detector.ownerCount + 1).slice(0, MAX_LAST_PROBES)) {
         this.#lastProbed.add(id)
         void detector.probe(id)
       }

@@ -197,7 +197,7 @@ export class Cluster {
   }
 
   /** A group of this node has new settings. @param load - the group's first loader, if it had none until now */
-  reconfigured (group: string, load?: (...args: never[]) => unknown): void {
+  updateGroup (group: string, load?: (...args: never[]) => unknown): void {
     if (load !== undefined) this.#localCaches?.setLoader(group, load)
     this.view.groupsChanged()
     this.announceGroups()

@@ -78,7 +78,7 @@ export class Transfers {
         if (request.ask === 'moved' && request.keys.some(isOwn)) group.fills.postpone(now)
         return previous.serve(request, now)
       },
-      stored: key => { this.#replication.stored(group, key) },
+      stored: key => { this.#replication.scheduleReplica(group, key) },
       beforeSetOf: key => sets.before(key),
       backupsOf: key => {
         const backups = this.#replication.backupsOf(group, key)

@@ -98,7 +98,7 @@ export class Revalidations {
     this.#channel = cache.openChannel?.<TagQuestion, TagAnswer>({
       name: 'next revalidations',
       codec: messagePack(),
-      handle: question => this.#answer(question)
+      handle: question => this.#answerQuestion(question)
     })
     cache.addEventListener('ring:change', () => {
       void this.pull()
@@ -129,16 +129,16 @@ export class Revalidations {
    * Fetches the revalidations that other members know. Warns instead of rejecting.
    * @param by - the id of this member, if they are to ask it in return
    */
-  async pull (from: readonly Member[] = this.#others(), by?: string): Promise<void> {
+  async pull (from: readonly Member[] = this.#listOthers(), by?: string): Promise<void> {
     await Promise.all(
       from.map(async member => {
         const id = member.peerId.toString()
-        const answer = await this.#ask(member, { since: this.#pulledUpTo.get(id) ?? 0, by })
+        const answer = await this.#askMember(member, { since: this.#pulledUpTo.get(id) ?? 0, by })
         if (answer === undefined) return
         this.#pulledUpTo.set(id, answer.now)
         this.clock.observe(answer.now)
         this.#evictedUpTo = Math.max(this.#evictedUpTo, answer.forgotten)
-        this.#record(answer.told)
+        this.#storeRecords(answer.told)
       })
     ).catch((err: unknown) => {
       warn('GROUPCACHE_NEXT', `the revalidations of other members could not be fetched: ${messageOf(err)}`)
@@ -167,20 +167,20 @@ export class Revalidations {
 
   async #revalidate (tags: readonly string[], durations?: TagDurations): Promise<void> {
     const time = this.now()
-    const latest = await this.#tell(tags, time, durations)
-    if (latest > time) await this.#tell(tags, latest, durations)
+    const latest = await this.#notifyMembers(tags, time, durations)
+    if (latest > time) await this.#notifyMembers(tags, latest, durations)
   }
 
   /** @returns the latest time that a member has given an entry that it began before it was told */
-  async #tell (tags: readonly string[], time: number, durations?: TagDurations): Promise<number> {
+  async #notifyMembers (tags: readonly string[], time: number, durations?: TagDurations): Promise<number> {
     const records = tags.map((tag): TagRecord => {
       if (durations === undefined) return [tag, time, 0, null]
       return [tag, 0, time, durations.expire === undefined ? null : this.clock.now() + durations.expire * 1_000]
     })
-    this.#record(records)
+    this.#storeRecords(records)
     // one tag per question, so that no question exceeds the limit of a request
-    const answers =
-      await Promise.all(this.#others().flatMap(member => records.map(record => this.#ask(member, { tell: [record] }))))
+    const answers = await Promise.all(
+      this.#listOthers().flatMap(member => records.map(record => this.#askMember(member, { tell: [record] }))))
     return answers.reduce((latest, answer) => Math.max(latest, answer?.latest ?? 0), 0)
   }
 
@@ -236,7 +236,7 @@ export class Revalidations {
       : { ...NEVER, stale: times.stale, expired: Math.max(times.expired, times.stale) }
   }
 
-  #record (records: readonly TagRecord[]): void {
+  #storeRecords (records: readonly TagRecord[]): void {
     const recordedAt = this.clock.now()
     for (const [tag, expired, stale, until] of records) {
       this.#lastHeard = { since: performance.now(), latest: Math.max(this.#lastHeard.latest, expired, stale) }
@@ -259,13 +259,13 @@ export class Revalidations {
     }
   }
 
-  #answer (question: TagQuestion): TagAnswer {
+  #answerQuestion (question: TagQuestion): TagAnswer {
     const now = this.clock.now()
     const records: TagRecord[] = []
     if ('by' in question) {
-      void this.pull(this.#others().filter(member => member.peerId.toString() === question.by))
+      void this.pull(this.#listOthers().filter(member => member.peerId.toString() === question.by))
     }
-    if ('tell' in question) this.#record(question.tell)
+    if ('tell' in question) this.#storeRecords(question.tell)
     else {
       for (const [tag, { expired, stale, until, recordedAt }] of this.#tags) {
         if (recordedAt >= question.since) records.push([tag, expired, stale, until === Infinity ? null : until])
@@ -274,12 +274,12 @@ export class Revalidations {
     return { now, latest: this.#latest, told: records, forgotten: this.#evictedUpTo }
   }
 
-  #others (): Member[] {
+  #listOthers (): Member[] {
     return this.#cache.members.filter(member => !member.self)
   }
 
   /** @returns undefined when the member has left, or runs no Next.js */
-  async #ask (member: Member, question: TagQuestion): Promise<TagAnswer | undefined> {
+  async #askMember (member: Member, question: TagQuestion): Promise<TagAnswer | undefined> {
     const deadline = systemClock.now() + RETRY_FOR
     const isMember = (): boolean => this.#cache.members.some(each => each.peerId.equals(member.peerId))
     const attempt = async (): Promise<TagAnswer | undefined> =>

@@ -98,7 +98,7 @@ export class TestCluster implements AsyncDisposable {
    * const key = cluster.keyOwnedBy(2)
    */
   keyOwnedBy (index: number, nth = 0): string {
-    const node = this.#live('index', index)
+    const node = this.#getLiveNode('index', index)
     let left = numberOption('nth', nth, { fallback: 0, min: 0, integer: true })
     for (let i = 0; i < MAX_TRIED_KEYS; i++) {
       if (node.cache.monitor.ownerOf(`key-${i}`)?.self === true && left-- === 0) return `key-${i}`
@@ -124,7 +124,7 @@ export class TestCluster implements AsyncDisposable {
         throw new InvalidParametersError(`add: expected at most ${MAX_NODES} nodes, including those that have ended`)
       }
       numberOption('side', side, { fallback: 0, min: 0, max: this.#sides - 1, integer: true })
-      const cache = await this.#build(member, side)
+      const cache = await this.#buildNode(member, side)
       await cache.libp2p.start()
       return cache
     }))
@@ -141,7 +141,7 @@ export class TestCluster implements AsyncDisposable {
    * await cluster.kill(2)
    */
   async kill (index: number): Promise<void> {
-    await this.#live('index', index).kill(this.#network)
+    await this.#getLiveNode('index', index).kill(this.#network)
   }
 
   /**
@@ -153,8 +153,8 @@ export class TestCluster implements AsyncDisposable {
   /** Without an index, ends all members at once, and leaves nothing behind. */
   async stop (): Promise<void>
   async stop (index?: number): Promise<void> {
-    if (index !== undefined) return this.#live('index', index).stop()
-    await (this.#stopping ??= this.#end())
+    if (index !== undefined) return this.#getLiveNode('index', index).stop()
+    await (this.#stopping ??= this.#killNodes())
   }
 
   /**
@@ -233,7 +233,7 @@ export class TestCluster implements AsyncDisposable {
   /** @internal Starts the first nodes, all at once. */
   async start (count: number): Promise<this> {
     try {
-      for (let i = 0; i < count; i++) await this.#build({}, 0)
+      for (let i = 0; i < count; i++) await this.#buildNode({}, 0)
       await Promise.all(this.#nodes.map(async ({ cache }) => cache.libp2p.start()))
       await this.settled({ timeout: DEFAULT_SETTLED_TIMEOUT + 1_000 * count })
       return this
@@ -244,7 +244,7 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Adds a node without starting it. @throws InvalidParametersError when an option is wrong */
-  async #build (member: TestMemberOptions, side: number): Promise<StandaloneGroupcache> {
+  async #buildNode (member: TestMemberOptions, side: number): Promise<StandaloneGroupcache> {
     const index = this.#nodes.length
     const network = this.#network
     const { metrics, privateKey, ...init } = memberOptions(index, this.#options, member)
@@ -271,7 +271,7 @@ export class TestCluster implements AsyncDisposable {
     return cache
   }
 
-  async #end (): Promise<void> {
+  async #killNodes (): Promise<void> {
     await this.#adding
     await Promise.all(this.#nodes.map(async node => node.isLive ? node.kill(this.#network) : node.ended))
   }
@@ -284,7 +284,7 @@ export class TestCluster implements AsyncDisposable {
     const sideOf = new Map<number, number>()
     sides.forEach((indexes: number[], side) => {
       for (const index of indexes) {
-        this.#live('sides', index)
+        this.#getLiveNode('sides', index)
         const other = sideOf.get(index)
         if (other !== undefined) {
           const where = other === side ? `side ${side} twice` : `sides ${other} and ${side}`
@@ -301,7 +301,7 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** @throws InvalidParametersError if there is no such node @throws NotStartedError if the node has ended */
-  #live (what: string, index: number): TestNode {
+  #getLiveNode (what: string, index: number): TestNode {
     this.#checkRunning()
     const node = Number.isInteger(index) ? this.#nodes[index] : undefined
     if (node === undefined) refuse(what, `the index of a node, from 0 to ${this.#nodes.length - 1}`, index)

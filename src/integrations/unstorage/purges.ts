@@ -56,16 +56,16 @@ export class Purges {
     let purges = byGroup.get(group)
     if (purges === undefined) {
       byGroup.set(group, purges = new Purges(group))
-      group.steps?.onRemoval?.(purges.#note.bind(purges))
+      group.steps?.onRemoval?.(purges.#notePurge.bind(purges))
     }
     return purges
   }
 
   /** Whether a value with these tags was purged since {@link count} had this value. */
-  concern (tags: readonly string[], since: number): boolean {
+  wasPurged (tags: readonly string[], since: number): boolean {
     // the entry's function may have blocked the event loop
     this.#group.steps?.hearRemovals?.()
-    return this.#of(tags).some(({ count }) => count > since)
+    return this.#findPurges(tags).some(({ count }) => count > since)
   }
 
   /**
@@ -73,9 +73,9 @@ export class Purges {
    * does not wait for the maker, so readers skip the entry meanwhile. The check compares the clocks of two processes.
    * If they differ, an entry is made once more, or is served until its maker has removed it.
    */
-  outdate ({ readAt, took = 0 }: StoredEntry, tagsOf: () => readonly string[]): boolean {
+  isOutdated ({ readAt, took = 0 }: StoredEntry, tagsOf: () => readonly string[]): boolean {
     return readAt !== undefined && readAt < this.#lastAt && Date.now() <= readAt + took + LEASE &&
-      this.#of(tagsOf()).some(({ at }) => at > readAt)
+      this.#findPurges(tagsOf()).some(({ at }) => at > readAt)
   }
 
   /**
@@ -89,7 +89,7 @@ export class Purges {
     else dropOldest(this.#watched.add({ isPurged, onPurge, until: systemClock.now() + LEASE }), MAX_WATCHED)
   }
 
-  #of (tags: readonly string[]): Purge[] {
+  #findPurges (tags: readonly string[]): Purge[] {
     return [this.#ofAll, ...tags.flatMap(tag => this.#ofTag.peek(tag) ?? [])]
   }
 
@@ -104,7 +104,7 @@ export class Purges {
   }
 
   /** The driver removes an entry by a tag. The removal of a key belongs to a set. */
-  #note (removal: Invalidation): void {
+  #notePurge (removal: Invalidation): void {
     if (removal.kind === 'keys') return
     this.#lastAt = Date.now()
     const purge = { count: ++this.count, at: this.#lastAt }

@@ -45,7 +45,7 @@ export class SavedValues {
     this.#isStopped = this.#hasFailedToRead = false
     this.#restorable = undefined
     this.#since = { now: this.#init.clock.now(), moment: this.#init.moment() }
-    const before = await this.#mark().catch((cause: unknown) => {
+    const before = await this.#markRun().catch((cause: unknown) => {
       const flags = '--allow-fs-read=FOLDER/* --allow-fs-write=FOLDER/*'
       if (isDenied(cause)) throw missingPermission('folder', flags, cause)
       const problem = 'folder: expected a directory that this process can write to, or one without saved values, ' +
@@ -58,14 +58,14 @@ export class SavedValues {
       this.#restorable = isCleared || this.#peers.fearsStrangers || !before.some(isEnded)
         ? Promise.resolve(NOTHING)
         : new RunValidator(this.#init, this.#runs, this.#peers).findRestorable(() => this.#isStopped)
-      void this.#clear()
+      void this.#clearFolder()
       // restore the groups that were created before this call
       for (const group of this.#init.groups.keys()) this.restore(group)
     })
   }
 
   /** @returns the earlier runs; undefined = this run cannot use the folder */
-  async #mark (): Promise<Run[] | undefined> {
+  async #markRun (): Promise<Run[] | undefined> {
     const names = await this.#init.storage.list()
     const before = runsIn(names)
     this.#peers.begin(names)
@@ -79,7 +79,7 @@ export class SavedValues {
     if (kind === 'fail') void this.#peers.lose(id)
     else this.#peers.heardFrom(id)
     if (kind === 'join' && this.#restorable !== undefined) {
-      void orWarn(this.#init, 'cannot see who shares its folder', () => this.#meet(id))
+      void orWarn(this.#init, 'cannot see who shares its folder', () => this.#meetMember(id))
     }
   }
 
@@ -90,7 +90,7 @@ export class SavedValues {
     }
   }
 
-  async #meet (id: string): Promise<void> {
+  async #meetMember (id: string): Promise<void> {
     if (await this.#peers.meet(id, this.#runs.all())) {
       this.#init.warn(
         `keeps no values: member ${id} does not share the folder, and may remove values unnoticed. ` +
@@ -129,7 +129,7 @@ export class SavedValues {
    * Deletes what earlier processes left, once all members have had {@link FOLDER_WINDOW} to restore it. From then on
    * the members know better what was removed.
    */
-  async #clear (): Promise<void> {
+  async #clearFolder (): Promise<void> {
     const { clock, others } = this.#init
     await pause(clock, FOLDER_WINDOW)
     if (this.#isStopped) return
@@ -160,7 +160,7 @@ export class SavedValues {
       await this.#runs.removeEndedClients(this.#peers)
       // a client is suspected as soon as its connection closes. One that is still connected counts as any member does
       const survivors = others.filter(id => !clients.has(id) || !suspects.includes(id))
-      for (const id of survivors) if (clients.delete(id)) await this.#meet(id)
+      for (const id of survivors) if (clients.delete(id)) await this.#meetMember(id)
       // makes room. This process's marker shows that they are of no use, so each may go even if another cannot
       for (const path of await this.#runs.older()) {
         await orWarn(this.#init, 'cannot clear its folder', () => storage.remove(path))

@@ -80,14 +80,14 @@ class Seal {
     this.#key = new Uint8Array(hkdfSync('sha256', material, salt, `groupcache folder ${FORMAT}`, 32))
   }
 
-  #next (): Uint8Array {
+  #takeNonce (): Uint8Array {
     const nonce = Buffer.alloc(12)
     nonce.writeUIntBE(this.#parts++, 6, 6)
     return nonce
   }
 
   seal (part: Uint8Array, isLast: boolean): Uint8Array {
-    const cipher = createCipheriv(CIPHER, this.#key, this.#next()).setAAD(Uint8Array.of(Number(isLast)))
+    const cipher = createCipheriv(CIPHER, this.#key, this.#takeNonce()).setAAD(Uint8Array.of(Number(isLast)))
     const sealed = [cipher.update(part), cipher.final(), cipher.getAuthTag()]
     const length = uint32Bytes(part.length + TAG_BYTES + (isLast ? LAST : 0))
     return Buffer.concat([length, ...sealed])
@@ -95,7 +95,7 @@ class Seal {
 
   open (sealed: Uint8Array, isLast: boolean): Uint8Array {
     const end = sealed.length - TAG_BYTES
-    const decipher = createDecipheriv(CIPHER, this.#key, this.#next())
+    const decipher = createDecipheriv(CIPHER, this.#key, this.#takeNonce())
       .setAAD(Uint8Array.of(Number(isLast)))
       .setAuthTag(sealed.subarray(end))
     const part = decipher.update(sealed.subarray(0, end))
@@ -227,13 +227,13 @@ class Records {
       rest = rest.subarray(piece.length)
       this.#pieces.push(piece)
       this.#bytes += piece.length
-      if (this.#bytes === this.#needed) records = this.#cut(Buffer.concat(this.#pieces))
+      if (this.#bytes === this.#needed) records = this.#cutRecords(Buffer.concat(this.#pieces))
     }
-    return rest.length === 0 ? records : records.concat(this.#cut(rest))
+    return rest.length === 0 ? records : records.concat(this.#cutRecords(rest))
   }
 
   /** Cuts the whole records out of some bytes, and keeps the rest. */
-  #cut (all: Buffer): Buffer[] {
+  #cutRecords (all: Buffer): Buffer[] {
     const records: Buffer[] = []
     let from = 0
     for (;;) {

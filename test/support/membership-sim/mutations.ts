@@ -76,7 +76,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'no member is ever declared dead',
     scenario: scenarios.frozenMemberIsDropped,
-    apply: () => patch(Suspicions, 'due', () => () => [])
+    apply: () => patch(Suspicions, 'listDue', () => () => [])
   },
   {
     name: 'a death in another member\'s table is believed',

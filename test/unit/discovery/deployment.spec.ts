@@ -19,7 +19,7 @@ function started (init: Init): Deployments {
 
 function decided (init: Init): Deployments {
   const deployments = started(init)
-  deployments.decide()
+  deployments.decideEnvironment()
   return deployments
 }
 
@@ -105,7 +105,7 @@ describe('multicast discovery', () => {
     const [jobs, servers] = [[started({}), started({})], [decided(STAGING), decided(DEVELOPMENT)]]
     for (const job of jobs) {
       for (const server of servers.reverse()) dials(job, server, true)
-      job.decide()
+      job.decideEnvironment()
     }
     expect(jobs.map(job => job.own.environment)).to.deep.equal(['development', 'development'])
   })
@@ -114,9 +114,9 @@ describe('multicast discovery', () => {
     const [first, second] = [started({}), started({})]
     expect(dials(second, first, true)).to.equal(true)
     dials(first, decided(STAGING), true)
-    first.decide()
+    first.decideEnvironment()
     for (const other of [decided(DEVELOPMENT), first]) dials(second, other, true)
-    second.decide()
+    second.decideEnvironment()
     expect(second.own.environment).to.equal('staging')
   })
 
@@ -143,7 +143,7 @@ describe('multicast discovery', () => {
       }
       for (const [index, isTimeout] of steps) {
         const sender = all[index % all.length] as Deployments
-        if (isTimeout && running.has(sender)) sender.decide()
+        if (isTimeout && running.has(sender)) sender.decideEnvironment()
         running.add(sender)
         announce(sender)
       }

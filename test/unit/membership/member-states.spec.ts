@@ -241,22 +241,22 @@ describe('an accusation in gossip:', () => {
 describe('a reported death', () => {
   it('is discarded when the member answers, which is then asked to refute it', () => {
     const { states, x } = start(alive('x'))
-    expect(states.answered('x')).to.equal(false)
+    expect(states.noteAnswer('x')).to.equal(false)
     states.applyAccusation('a', dead('x'))
-    expect([states.answered('x'), states.answered('x')]).to.deep.equal([true, false])
-    states.silent('x')
+    expect([states.noteAnswer('x'), states.noteAnswer('x')]).to.deep.equal([true, false])
+    states.noteSilence('x')
     expect(x()).to.equal('suspect 0')
-    expect(states.answered('x')).to.equal(true)
+    expect(states.noteAnswer('x')).to.equal(true)
   })
 
   it('that has become outdated leaves the member to the ordinary suspicion timeout', async () => {
     const { clock, states, x } = start(alive('x'))
     states.applyAccusation('a', dead('x'))
     states.applyAccusation('b', suspect('x', 1))
-    states.silent('x')
+    states.noteSilence('x')
     expect(x()).to.equal('suspect 1')
     await clock.advance(SUSPICION_MAX + PERIOD)
-    states.silent('x')
+    states.noteSilence('x')
     expect(x()).to.equal('dead 1')
   })
 
@@ -264,7 +264,7 @@ describe('a reported death', () => {
     const { states, x, probed } = start(alive('x'))
     states.applyAccusation('a', dead('x'))
     states.applyOwn(alive('x', 1))
-    states.silent('x')
+    states.noteSilence('x')
     expect(x()).to.equal('suspect 1')
     states.applyAccusation('a', dead('x'))
     expect(probed).to.deep.equal(['x'])
@@ -274,21 +274,21 @@ describe('a reported death', () => {
 describe('a member that nobody hears', () => {
   it('is suspected, probed again at the timeout, and then declared dead', async () => {
     const { clock, states, x, changes, published, probed } = start(alive('x'))
-    states.silent('x')
-    states.silent('x')
+    states.noteSilence('x')
+    states.noteSilence('x')
     expect([x(), published]).to.deep.equal(['suspect 0', [suspect('x')]])
     await clock.advance(SUSPICION_MAX - 1)
     expect(probed).to.deep.equal([])
     await clock.advance(PERIOD)
     expect([x(), probed]).to.deep.equal(['suspect 0', ['x']])
-    states.silent('x')
+    states.noteSilence('x')
     await clock.advance(500)
     expect([x(), changes, published]).to.deep.equal(['dead 0', ['update x', 'fail x'], [suspect('x'), dead('x')]])
   })
 
   it('is declared dead sooner if others confirm it by gossip, but not by tables', async () => {
     const { clock, states, probed } = start(alive('x'))
-    states.silent('x')
+    states.noteSilence('x')
     for (const id of ['a', 'b', 'c', 'd']) states.applyRelayed(id, suspect('x'))
     await clock.advance(SUSPICION_MIN)
     expect(probed).to.deep.equal([])
@@ -299,20 +299,20 @@ describe('a member that nobody hears', () => {
 
   it('gets a full suspicion timeout again after it has refuted', async () => {
     const { clock, states, x, probed } = start(alive('x'))
-    states.silent('x')
+    states.noteSilence('x')
     await clock.advance(SUSPICION_MAX - 200)
     states.applyOwn(alive('x', 1))
-    states.silent('x')
+    states.noteSilence('x')
     await clock.advance(SUSPICION_MAX - 200)
     expect([x(), probed]).to.deep.equal(['suspect 1', []])
   })
 
   it('gets a full suspicion timeout again if it answers the last probe', async () => {
     const { clock, states, x, probed } = start(alive('x'))
-    states.silent('x')
+    states.noteSilence('x')
     await clock.advance(SUSPICION_MAX + PERIOD)
-    expect(states.answered('x')).to.equal(true)
-    states.silent('x')
+    expect(states.noteAnswer('x')).to.equal(true)
+    states.noteSilence('x')
     await clock.advance(SUSPICION_MIN)
     expect([x(), probed]).to.deep.equal(['suspect 0', ['x']])
   })
@@ -322,11 +322,11 @@ describe('a member that nobody hears', () => {
     const ids = Array.from({ length: 40 }, (_, i) => `y${i}`)
     for (const id of ids) {
       states.applyOwn(alive(id))
-      states.silent(id)
+      states.noteSilence(id)
     }
     while (probed.length === 0) await clock.advance(PERIOD)
     expect(probed).to.have.length(16)
-    for (const id of [...probed]) states.silent(id)
+    for (const id of [...probed]) states.noteSilence(id)
     await clock.advance(PERIOD)
     expect(new Set(probed)).to.have.length(32)
   })
@@ -342,7 +342,7 @@ describe('a member that nobody hears', () => {
   it('causes no change if it is unknown, dead or has left', () => {
     for (const known of [undefined, dead('x'), left('x')]) {
       const { states, changes, published } = start(known)
-      states.silent('x')
+      states.noteSilence('x')
       states.declareDead('x')
       expect([changes, published]).to.deep.equal([[], []])
     }

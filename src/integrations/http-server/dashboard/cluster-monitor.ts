@@ -71,7 +71,7 @@ export class ClusterMonitor {
     this.#subscribers.add(send)
     if (this.#snapshot !== undefined) {
       send('history', this.#history.columns())
-      send('curves', this.#curves())
+      send('curves', this.#collectCurves())
       send('look', this.#snapshot)
     }
     return () => {
@@ -96,7 +96,7 @@ export class ClusterMonitor {
       last += elapsed
       // time in which this member stalled does not count as silence of the others
       for (const poller of this.#pollers.values()) poller.answeredAt += Math.max(0, elapsed - SECOND - ROUND_TIMEOUT)
-      this.#update()
+      this.#updateSnapshot()
       await pause(systemClock, next + SECOND - systemClock.now())
     }
   }
@@ -106,7 +106,7 @@ export class ClusterMonitor {
     const { cache } = this.#server
     const ids = cache.members.map(({ peerId }) => peerId.toString())
     for (const id of this.#pollers.keys()) if (!ids.includes(id)) this.#pollers.delete(id)
-    const reports = this.#answered().flatMap(({ figures }) => figures.hottest)
+    const reports = this.#listAnswered().flatMap(({ figures }) => figures.hottest)
     this.#askedKeys = topKeys(reports, 'rate', MAX_HOTTEST, (a, b) => ({ ...a, rate: a.rate + b.rate }))
     const answers = ids.map(id => {
       const poller = this.#pollers.get(id) ?? new MemberPoller()
@@ -116,29 +116,29 @@ export class ClusterMonitor {
     await within(systemClock, ROUND_TIMEOUT, Promise.all(answers), () => {})
   }
 
-  #answered (): Answered[] {
+  #listAnswered (): Answered[] {
     return [...this.#pollers.values()].filter((poller): poller is Answered =>
       poller.figures !== undefined && systemClock.now() - poller.answeredAt < MAX_ANSWER_AGE)
   }
 
-  #curves (): Record<string, Curve> {
+  #collectCurves (): Record<string, Curve> {
     return Object.fromEntries(Array.from(this.#pollers, ([id, { curve }]) => [id, curve]))
   }
 
-  #update (): void {
+  #updateSnapshot (): void {
     const now = systemClock.now()
     const at = Date.now()
     const history = this.#history
     const previous = this.#snapshot?.whole
     const pollers = [...this.#pollers.values()]
-    const answered = this.#answered()
+    const answered = this.#listAnswered()
     const hasNewHistory = history.hasNewPast || previous === undefined
     history.add(at, answered.map(({ figures, last }) => ({ figures, before: last })))
     const rates = ratesOf(answered)
     const local = this.#server.local.snapshot()
     const news = pollers.flatMap(poller => poller.news ?? [])
     const timeline = timelineOf(news, this.#server.cache.members)
-    const members = this.#members(timeline, now)
+    const members = this.#summarizeMembers(timeline, now)
     const groups = summarizeGroups(answered, previous?.groups)
     // slow gets say nothing about the cluster while a member joins, leaves or stalls, or if they ran in a member that
     // has just started
@@ -175,17 +175,17 @@ export class ClusterMonitor {
         verdict: this.#steady(verdict, now),
         rates,
         groups,
-        hottest: this.#hottest(answered),
+        hottest: this.#summarizeHotKeys(answered),
         marks: withRemovals(timeline.marks, this.#server.cache, HISTORY_SPAN),
         holdings: keyUsageOf(news)
       }
     }
     if (hasNewHistory) this.#publish('history', history.columns())
-    if (hasNewHistory || ++this.#updates % (STEP / SECOND) === 0) this.#publish('curves', this.#curves())
+    if (hasNewHistory || ++this.#updates % (STEP / SECOND) === 0) this.#publish('curves', this.#collectCurves())
     this.#publish('look', this.#snapshot)
   }
 
-  #members ({ missing, dismissed }: Timeline, now: number): MemberSummary[] {
+  #summarizeMembers ({ missing, dismissed }: Timeline, now: number): MemberSummary[] {
     const known = this.#server.local.members(HISTORY_SPAN)
     const names = new Set(known.filter(isPresent).map(({ name }) => name))
     const views = [
@@ -193,7 +193,7 @@ export class ClusterMonitor {
       ...known.filter(view => isPresent(view) || (!names.has(view.name) && !dismissed.has(view.peerId))),
       ...missing.filter(({ id }) => !known.some(({ peerId }) => peerId === id)).map(unseenMember)
     ]
-    const awaited = new Set(this.#answered().flatMap(({ figures }) => figures.awaited ?? []))
+    const awaited = new Set(this.#listAnswered().flatMap(({ figures }) => figures.awaited ?? []))
     const members = views.map(view => {
       const poller = this.#pollers.get(view.peerId)
       return {
@@ -223,7 +223,7 @@ export class ClusterMonitor {
     })
   }
 
-  #hottest (answered: Answered[]): KeySummary[] {
+  #summarizeHotKeys (answered: Answered[]): KeySummary[] {
     const { served, cache } = this.#server
     return this.#askedKeys.map(({ group, key, rate }) => {
       // nobody can look up a truncated key
