@@ -10,7 +10,8 @@ export type Round = () => Promise<() => Promise<void>>
 /** Microseconds per call, of groupcache and of its peer. */
 export type Costs = readonly [ours: number, theirs: number]
 
-const WARM_UP_ROUNDS = 2
+/** V8 needs about 14,000 calls to optimize the path of a write. */
+const WARM_UP_ROUNDS = 8
 
 export async function compare (sides: readonly [Round, Round], rounds: number, calls: number): Promise<Costs> {
   const times: [number[], number[]] = [[], []]

@@ -1,17 +1,25 @@
-// Another member of the cluster. It owns its share of the keys, and prepares a round when its parent asks for that.
+// Another member of the cluster. It owns its share of the keys, and makes the calls that its parent asks for.
 
+import { Redis } from 'ioredis'
 import { joinCluster } from './cluster.ts'
+import { runMix, type Mix } from './mixes.ts'
 import { forAll, operations, type Step } from './operations.ts'
-import { groupcacheSide } from './side.ts'
+import { groupcacheSide, redisSide } from './side.ts'
 
-export interface Order { operation: string, ids: number[] }
+/** Prepares a round of an operation, or takes part in a round of a mix. */
+export type Order = { operation: string, ids: number[] } | { mix: Mix, seed: number, isOurs: boolean }
 
-const [seed, scale] = process.argv.slice(2)
-const side = await groupcacheSide(await joinCluster(seed), Number(scale))
-const steps = new Map(operations(Number(scale)).map(({ name, prepare }) => [name, prepare]))
+const [firstMember, scaleText, redisPort] = process.argv.slice(2)
+const scale = Number(scaleText)
+const ours = await groupcacheSide(await joinCluster(firstMember), scale)
+const theirs = redisSide(new Redis(Number(redisPort), '127.0.0.1'), scale)
+const steps = new Map(operations(scale).map(({ name, prepare }) => [name, prepare]))
 
-process.on('message', ({ operation, ids }: Order) => {
-  void forAll(side, steps.get(operation) as Step, ids).then(() => process.send?.('prepared'))
-})
+function follow (order: Order): Promise<void> {
+  if ('mix' in order) return runMix(order.isOurs ? ours : theirs, order.mix, order.seed, scale)
+  return forAll(ours, steps.get(order.operation) as Step, order.ids)
+}
+
+process.on('message', (order: Order) => { void follow(order).then(() => process.send?.('done')) })
 process.on('disconnect', () => { process.exit() })
 process.send?.('started')
