@@ -7,10 +7,11 @@ import { durationOption, givenTtl, optionsObject, refuseKey, signalOption, tagsO
 import type { CacheGroup } from '../group/cache-group.ts'
 import type { WaitOptions } from '../group/gets/batch.ts'
 import type { GetOptions, GetOrSetOptions, SetOptions, SignalOptions } from '../base/types/group.ts'
+import type { MadeResult } from './made-result.ts'
 
-/** The key of an option that makes a value a result: the dependencies on the versions of the code that has made it. */
-export const VERSIONS = Symbol.for('groupcache.versions')
-export type ResultOptions = SetOptions & { [VERSIONS]?: readonly string[] | undefined }
+/** The key of an option that makes a value the result of a run. */
+export const RESULT = Symbol.for('groupcache.result')
+type ResultOptions = SetOptions & { [RESULT]?: Pick<MadeResult, 'limit'> | undefined }
 
 export const SET_OPTIONS = ['ttl', 'tags', 'wait', 'signal'] as const
 
@@ -32,13 +33,12 @@ export function waitOptions (
 
 /** Takes the ttl and tags of a value that is set from the options. Only the group's ttl is spread. */
 export function valueOptions<V> (
-  group: CacheGroup<V>, key: string, { ttl, tags, [VERSIONS]: versions }: ResultOptions
+  group: CacheGroup<V>, key: string, options: ResultOptions
 ): { ttl: number, tags: string[] } {
-  const own = group.ownDependencies(key)
-  return {
-    ttl: ttl === undefined ? jittered(group.defaultTtl(key), group.host.random()) : givenTtl(ttl),
-    tags: limitedTags(group.name, tagsOption('tags', tags), versions === undefined ? own : [...own, ...versions])
-  }
+  const ttl = options.ttl === undefined ? jittered(group.defaultTtl(key), group.host.random()) : givenTtl(options.ttl)
+  const tags = tagsOption('tags', options.tags)
+  return options[RESULT]?.limit({ ttl, tags }) ??
+    { ttl, tags: limitedTags(group.name, tags, group.ownDependencies(key)) }
 }
 
 export function checkKeys (keys: unknown): asserts keys is readonly unknown[] {

@@ -25,7 +25,7 @@ import { claim } from './claims.ts'
 import { getEntry, has } from './freshness.ts'
 import { checkCallKey, isCallKey, spellingsOf } from './memoize-key.ts'
 import { OpenSpellings } from './open-spellings.ts'
-import { makeWithVersions } from './made-versions.ts'
+import { MadeResult } from './made-result.ts'
 import { setMany } from './set-many.ts'
 import { touch } from './touch.ts'
 import { getUnshared } from './uncached.ts'
@@ -114,9 +114,9 @@ export class GroupHandle<V> implements Group<V> {
       setMany(this.#group, this.#spellings, this.#set.bind(this), entries, {}, optionsOf),
     /** Shortens the ttl of a value that an integration has loaded. */
     jitter: (ttl: number): number => jittered(ttl, this.#group.host.random()),
-    /** Call this before a read whose miss {@link makeWithVersions} follows. */
+    /** Call this before a read whose miss {@link beginResult} follows. */
     noteMaker: (): void => { this.#group.versions.noteMaker() },
-    makeWithVersions: <T>(make: () => T | Promise<T>) => makeWithVersions(this.#group, make),
+    beginResult: (key: string) => new MadeResult(this.#group, storedKey(key, this.#group)),
     countMiss: (): void => { this.#group.times.emptyGets++ }
   }
 

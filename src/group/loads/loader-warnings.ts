@@ -19,15 +19,15 @@ export function warnOfCaughtError (group: string, source: string): void {
 /** @param source - the group of the value with the short ttl */
 export function warnOfShortenedTtl (group: string, source: string): void {
   const message = `results of ${show(group)} are cached for a tenth of their ttl or less, because they are built ` +
-    `from values of ${show(source)} that end so soon. If they need not end with those, give ${show(source)} the ` +
-    'option `passOn: false`. Otherwise shorten the ttl'
+    `from values of ${show(source)} that end so soon. If they show those values, shorten their ttl. If they need not ` +
+    `end with those, not even at a removal, give ${show(source)} the option \`passOn: false\``
   warnOnce('GROUPCACHE_SHORTENED_TTL', message, group)
 }
 
 /** @param target - the group of the key that was read and written */
 export function warnOfOwnWrite (group: string, target: string): void {
   const message = `a load of ${show(group)} both reads and writes a key of ${show(target)}. That ends its own ` +
-    'result, so each such call runs uncached. Use the written value without reading it, write outside the load, or ' +
+    'result, so a call that writes runs uncached. Use the written value without reading it, write outside the load, or ' +
     `give ${show(target)} the option \`passOn: false\``
   warnOnce('GROUPCACHE_UNCACHED_METHOD', message, `writes of ${group}`)
 }

@@ -8,7 +8,7 @@ import { systemClock, type Timer } from '../../util/clock.ts'
 import { ofProcess } from '../../util/of-process.ts'
 import { warn } from '../../util/warnings.ts'
 import { isForWrap, mayBeFromWrap } from './cache-manager.ts'
-import { VERSIONS, type InternalGroup } from '../internals.ts'
+import { RESULT, type InternalGroup, type MadeResult } from '../internals.ts'
 import { asData } from '../json-store.ts'
 import { Deleter } from './deleter.ts'
 import { openSharedGroup } from './shared-group.ts'
@@ -101,8 +101,8 @@ export class KeyvGroupcache extends EventEmitter {
   readonly #abandoned = new LRUCache<string, number>({ max: MAX_CLAIMS, ttl: MAX_WAIT })
   /** Keys whose values were not made in time. */
   readonly #timedOut = new LRUCache<string, true>({ max: MAX_CLAIMS, ttl: BACK_OFF })
-  /** The versions of the results that `wrap()` is passing through its Keyv. */
-  readonly #versions = new Map<string, readonly string[]>()
+  /** The results that `wrap()` is passing through its Keyv. */
+  readonly #results = new Map<string, MadeResult | undefined>()
   #isForKeyv6 = false
   /** `clear()` has warned that it empties several namespaces. */
   #isWarned = false
@@ -238,14 +238,19 @@ export class KeyvGroupcache extends EventEmitter {
     if (held !== undefined) held.isOvertaken = true
   }
 
-  /** @internal Runs `set`, whose value for the key is a result of `wrap()` with these versions. */
-  async setResult (key: string, versions: readonly string[], set: () => Promise<unknown>): Promise<void> {
+  /** @internal Call this before `wrap()` makes the value of a key. */
+  beginResult (key: string): MadeResult | undefined {
+    return this.#group.steps?.beginResult?.(this.#id(key))
+  }
+
+  /** @internal Runs `set`, whose value for the key is a result of `wrap()`. */
+  async setResult (key: string, result: MadeResult | undefined, set: () => Promise<unknown>): Promise<void> {
     const id = this.#id(key)
-    this.#versions.set(id, versions)
+    this.#results.set(id, result)
     try {
       await set()
     } finally {
-      if (this.#versions.get(id) === versions) this.#versions.delete(id)
+      if (this.#results.get(id) === result) this.#results.delete(id)
     }
   }
 
@@ -276,8 +281,8 @@ export class KeyvGroupcache extends EventEmitter {
     const isOther = this.#claims.get(id)?.timer !== undefined && !mayBeFromWrap(this.set)
     if (isOther) this.#overtake(id)
     const held = isOther ? undefined : this.#take(id)
-    const options = { ...this.#optionsOf(key, expiry), [VERSIONS]: this.#versions.get(id) }
-    this.#versions.delete(id)
+    const options = { ...this.#optionsOf(key, expiry), [RESULT]: this.#results.get(id) }
+    this.#results.delete(id)
     this.#noteMade(id, held)
     // a claim drops the value if the key was removed meanwhile: the value may have been made from old data
     const isClaimed = held !== undefined && held.isMade !== false

@@ -17,8 +17,8 @@ const groups = ofProcess('keyv stores', () => new WeakMap<object, Map<string, Gr
 const optionsOf = ofProcess('keyv options', () => new WeakMap<object, Options>())
 
 /**
- * The first store sets the options of the group. A later one can make its keys private, and warns of any other option
- * that differs: applying it would change the limits of the stores that exist.
+ * The first store sets the options of the group. A later one can make its keys private, or have them passed on. It
+ * warns of any other option that differs: applying it would change the limits of the stores that exist.
  *
  * @param defaults - apply unless the first store has other options
  * @throws InvalidParametersError for a wrong option
@@ -41,16 +41,24 @@ export function openSharedGroup (
     optionsOf.set(group, present = { ...present, privateKeys: true })
     cache.group<unknown>(name, { ...present, replace: true })
   }
+  // results that are built from this store's values must end with them
+  if (options.passOn !== false && present.passOn === false) {
+    optionsOf.set(group, present = { ...present, passOn: true })
+    cache.group<unknown>(name, { ...present, replace: true })
+    warnOfIgnored(name, ['passOn'])
+  }
   const settings = groupSettings(present)
   // the same option may be spelled in two ways, such as '1s' and 1_000
   const differs = (option: string): boolean => option in wanted
     ? !isDeepStrictEqual(Reflect.get(wanted, option), Reflect.get(settings, option))
     : !isDeepStrictEqual(Reflect.get(options, option), Reflect.get(present, option))
   const ignored = Object.keys(defined(options)).filter(differs)
-  if (ignored.length > 0) {
-    const message = `a KeyvGroupcache ignores its ${ignored.join(', ')}, because it shares the group ${show(name)} ` +
-      "with an earlier store that has other options. Give it a group of its own, as in `{ group: 'tokens' }`"
-    warnOnce('GROUPCACHE_SHARED_STORE', message, message)
-  }
+  if (ignored.length > 0) warnOfIgnored(name, ignored)
   return group
+}
+
+function warnOfIgnored (group: string, options: readonly string[]): void {
+  const message = `a KeyvGroupcache ignores its ${options.join(', ')}, because it shares the group ${show(group)} ` +
+    "with a store that has other options. Give it a group of its own, as in `{ group: 'tokens' }`"
+  warnOnce('GROUPCACHE_SHARED_STORE', message, message)
 }

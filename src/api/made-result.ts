@@ -1,0 +1,101 @@
+// A result that an integration makes and stores itself, as `wrap()` does. Like that of a load, it belongs to the version
+// of its code, and ends with all that it has read.
+
+import { LoadError } from '../base/errors.ts'
+import { withReads } from '../base/failure-reads.ts'
+import { Dependencies, currentDependencies, recording } from '../group/tags/dependencies.ts'
+import { BRIEF_TTL } from '../group/tags/lifetime.ts'
+import { tagsOfLoaded } from '../group/tags/limit.ts'
+import { BRIEF_TAG } from '../util/reserved-tags.ts'
+import type { GroupState } from '../group/group-state.ts'
+
+/** A negative ttl means that the value is not stored. */
+interface TtlAndTags { ttl: number, tags: string[] }
+
+export class MadeResult<V = unknown> implements Disposable {
+  readonly #group: GroupState<V>
+  readonly #key: string
+  readonly #position: number
+  readonly #dependencies: Dependencies
+  #isRunning = true
+  #failure: LoadError | undefined
+  #stored: TtlAndTags | undefined
+
+  constructor (group: GroupState<V>, key: string) {
+    this.#group = group
+    this.#key = key
+    this.#position = group.flightLog.mark()
+    group.flightLog.readers.add(this)
+    this.#dependencies = new Dependencies(group.reads, false)
+  }
+
+  /** Runs `make`, and records what it reads. */
+  async run<T> (make: () => T | Promise<T>): Promise<T> {
+    try {
+      const value = await recording(this.#dependencies, make)
+      this.#endRecording(false)
+      return value
+    } catch (cause) {
+      this.#endRecording(true)
+      const deadline = this.#dependencies.lifetime?.ofFailure(this.#group.clock.now())
+      const tags = this.#allTags([], deadline) ?? [BRIEF_TAG]
+      this.#failure = withReads(new LoadError({ ...this.#group.subject(this.#key), cause }), tags)
+      throw cause
+    }
+  }
+
+  /** Whether the run has read any cached value. */
+  get hasSources (): boolean {
+    return this.#dependencies.inherited !== undefined
+  }
+
+  /** Whether this member has heard of no removal of those values since the run began. */
+  get isCurrent (): boolean {
+    const { flightLog, name } = this.#group
+    const tags = this.#allTags([], undefined)
+    return tags !== undefined && flightLog.judge(name, tags, this.#position) === undefined
+  }
+
+  /** Adds the result's dependencies to the tags that it is stored with, and shortens its ttl to that of its sources. */
+  limit (given: TtlAndTags): TtlAndTags {
+    const { lifetime, isBrief } = this.#dependencies
+    const now = this.#group.clock.now()
+    // the given ttl has its jitter already
+    const ttl = Math.min(lifetime?.shorten(given.ttl, 0, now) ?? given.ttl, isBrief ? BRIEF_TTL : Infinity)
+    const tags = this.#allTags(given.tags, lifetime?.deadlineAfter(ttl, now))
+    return this.#stored = { ttl: tags === undefined || ttl === 0 ? -1 : ttl, tags: [...tags ?? [BRIEF_TAG]] }
+  }
+
+  /** Makes the load around the current call depend on the outcome of the run. */
+  passOn (): void {
+    const outer = currentDependencies()
+    if (outer === undefined) return
+    const { reads } = this.#group
+    if (this.#failure !== undefined) {
+      outer.readFailed(reads, this.#key, this.#failure)
+    } else {
+      const { ttl, tags } = this.#stored ?? this.limit({ ttl: Infinity, tags: [] })
+      outer.read(reads, this.#key, { ttl: Math.max(ttl, 0), tags, isResult: true })
+    }
+  }
+
+  /** See {@link FlightLog.readers}. */
+  positions (): number[] {
+    return [this.#position]
+  }
+
+  [Symbol.dispose] (): void {
+    this.#endRecording(true)
+    this.#group.flightLog.readers.delete(this)
+  }
+
+  #endRecording (hasFailed: boolean): void {
+    if (this.#isRunning) this.#dependencies.end(hasFailed)
+    this.#isRunning = false
+  }
+
+  #allTags (tags: readonly string[], deadline: string | undefined): readonly string[] | undefined {
+    const loaded = { key: this.#key, tags, version: this.#group.versions.own, deadline }
+    return tagsOfLoaded(this.#group, loaded, this.#dependencies, 1)
+  }
+}
