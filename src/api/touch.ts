@@ -21,7 +21,13 @@ export async function touch<V> (
   // this begins a set of the key that is still waiting
   peers.openWrites.unstoredValue(name, key)
   const removed = group.untilOwnerIsCurrent(key)
-  const wanted = { group: name, key, ttl, findStoredKey: () => findOwnKey(group, key) }
+  const wanted = {
+    group: name,
+    key,
+    ttl,
+    findStoredKey: () => findOwnKey(group, key),
+    onTouched: (stored: string) => { group.versions.noteVariant(stored, ttl) }
+  }
   const touched = await peers.touches.touch(wanted, removed, group.backlogs.questions, signal)
   return touched === 'skipped' ? handle.has(key) : touched !== undefined && touched !== 'absent'
 }

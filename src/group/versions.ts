@@ -114,7 +114,8 @@ export class Versions {
   /** Whether anything suggests that a key has a value of another version. */
   mayDiffer (key: string): boolean {
     const { ring, memory, clock } = this.#group
-    return this.hasRefused || ring.hasMixedVersions || memory.resolve(key, clock.now(), false) !== key
+    return this.hasRefused || ring.hasMixedVersions || ring.hasVariants ||
+      memory.resolve(key, clock.now(), false) !== key
   }
 
   /**

@@ -117,6 +117,20 @@ describe('versions', () => {
       expect(runs).to.equal(3 * KEYS.length)
     })
 
+    it(`are found by has, touch and get after the other's have expired: ${way}`, async () => {
+      const [old, next] = await openBoth((cache, make) => open(cache, make, { ttl: '1m', hot: false }))
+      await cluster.stop('worker')
+      await getAll(old)
+      await sleep(40_000)
+      await getAll(next)
+      await sleep(25_000)
+      for (const key of KEYS) {
+        expect([await next.group.has(key), await next.group.touch(key, { ttl: '2m' })]).to.deep.equal([true, true])
+      }
+      await sleep(60_000)
+      expect([await next.group.getMany(KEYS), runs]).to.deep.equal([madeBy('new'), 2 * KEYS.length])
+    })
+
     it(`are told apart by has in a process that has never met the other: ${way}`, async () => {
       cluster = await startCluster<Name>(['old', 'new', 'worker'], name => ({ release: name === 'old' ? '1' : '2' }))
       const old = open(cluster.member('old'), maker('old'))

@@ -16,7 +16,8 @@ const LOOK_UP_TIMEOUT = 1_000
  */
 export async function findCached<V> (group: GroupState<V>, key: string): Promise<Content | undefined> {
   const found = await findAnyVersion(group, key)
-  const variant = found && group.versions.variantFor(key, found.tags, true)
+  if (found === undefined) return (await findLeftVariant(group, key))?.found
+  const variant = group.versions.variantFor(key, found.tags, true)
   if (variant === undefined) return found
   return isValidKey(variant) ? findCached(group, variant) : undefined
 }
@@ -30,8 +31,9 @@ export function findOwnKey<V> (group: GroupState<V>, plain: string): string | Pr
   const key = memory.resolve(plain, clock.now(), true)
   const mayDiffer = versions.mayDiffer(key) || versions.mayBeUnannounced(Infinity)
   if (!mayDiffer || !isValidKey(key) || memory.describe(key, clock.now(), 'fresh') !== undefined) return key
-  return findUnlessStalled(group, key).then(found => {
-    const variant = found && versions.variantFor(key, found.tags, true)
+  return findUnlessStalled(group, key).then(async found => {
+    if (found === undefined) return (await findLeftVariant(group, key))?.variant ?? key
+    const variant = versions.variantFor(key, found.tags, true)
     return variant === undefined ? key : findOwnKey(group, variant)
   })
 }
@@ -63,18 +65,26 @@ export async function findAnyVersion<V> (group: GroupState<V>, key: string): Pro
 }
 
 /**
- * Call this before the value of a key is made. This version may have made one while another version had the key, and
- * that result then moves from its variant to the key.
+ * Looks for the result of a free key that this version has made while another version had the key.
  * @returns undefined at once if no member knows of a variant
  */
-export function findVariant<V> (group: GroupState<V>, key: string): Promise<FlightResult | undefined> | undefined {
-  const { versions, memory } = group
+export function findLeftVariant<V> (
+  group: GroupState<V>, key: string
+): Promise<{ variant: string, found: FlightResult } | undefined> | undefined {
+  const { versions } = group
   const variant = versions.likelyVariantOf(key)
-  if (variant === undefined || !isValidKey(variant)) return undefined
+  if (variant === undefined || !isValidKey(variant) || group.unstoredValue(key) !== undefined) return undefined
   return findUnlessStalled(group, variant).then(found => {
     if (found === undefined || versions.variantFor(variant, found.tags, true) !== undefined) return undefined
-    memory.remove(variant)
-    return { bytes: new Uint8Array(found.bytes), ttl: found.ttl, tags: found.tags }
+    return { variant, found: { bytes: new Uint8Array(found.bytes), ttl: found.ttl, tags: found.tags } }
+  })
+}
+
+/** Call this before the value of a key is made. A result that {@link findLeftVariant} finds then moves to the key. */
+export function findVariant<V> (group: GroupState<V>, key: string): Promise<FlightResult | undefined> | undefined {
+  return findLeftVariant(group, key)?.then(left => {
+    if (left !== undefined) group.memory.remove(left.variant)
+    return left?.found
   })
 }
 

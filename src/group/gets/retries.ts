@@ -12,6 +12,7 @@ import {
 } from '../../base/errors.ts'
 import { listOf, type Tags } from '../../base/packed-tags.ts'
 import { MAX_ASKED, VERDICTS_WITHIN } from '../../util/constants.ts'
+import { findLeftVariant } from './find-cached.ts'
 import { NOTHING } from '../flights.ts'
 import { NO_TURN } from '../turns/makers.ts'
 import { MakeOffer } from '../turns/offer.ts'
@@ -244,8 +245,10 @@ export class Retries<V> {
         const { peerId, displayName } = this.group.member(ring.owner(key) ?? peers.self)
         throw new OwnerUnreachableError({ ...this.group.subject(key), peerId, displayName, cause: earlier })
       }
-      if (flight.isCounted) counts.misses++
-      flight.settle(NOTHING)
+      const finding = findLeftVariant(this.group, key)
+      const found = finding && (await finding)?.found
+      if (flight.isCounted) counts[found === undefined ? 'misses' : 'peerHits']++
+      flight.settle(found ?? NOTHING)
     } catch (err) {
       flight.settle(undefined, err)
     }

@@ -31,6 +31,8 @@ const MAX_APPLIED = 4_096
 interface Wanted extends Pick<Touch, 'group' | 'key' | 'ttl'> {
   /** Returns the key, or its variant if another version of the code has made the key's value. */
   readonly findStoredKey: () => string | Promise<string>
+  /** Called with the stored key if its value has the new lifetime. */
+  readonly onTouched: (storedKey: string) => void
 }
 
 interface ToucherParts extends Pick<WriteParts, 'applier' | 'calls' | 'completer' | 'setter'> {
@@ -79,6 +81,7 @@ export class Toucher {
       const patience = Math.min(INVALIDATION_TIMEOUT, Math.floor((this.#ports.maxWriteWait ?? Infinity) / 2))
       const touch = { group, key: storedKey, ttl, ticket, patience, isForwarded: false }
       touched = await this.#untilAnswered(wanted, touch, caller)
+      if (touched === 'extended' || touched === 'shortened') wanted.onTouched(storedKey)
       if (touched !== 'shortened') return
       const announced = [{ ticket, removal: { kind: 'keys', group, keys: [storedKey] } }] as const
       applier.hear(announced)

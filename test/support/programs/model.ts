@@ -113,7 +113,7 @@ function sourcesOf (value: Value): Value[] {
   return [value, ...value.parts.flatMap(sourcesOf)]
 }
 
-function servesRelease ({ release }: Value, read: Read): boolean {
+export function servesRelease ({ release }: Value, read: Read): boolean {
   return release === undefined || read.release === undefined || release === read.release
 }
 

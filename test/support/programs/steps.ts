@@ -3,8 +3,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { sleep } from '../virtual-time.ts'
 import { ANY_TAG, type Application, type Id, type Setup } from './application.ts'
+import { servesRelease, type Write } from './model.ts'
 import { MANY_IDS, tenants, type PageName } from './pages.ts'
-import type { Write } from './model.ts'
 import type { Request } from './request.ts'
 
 export interface Step {
@@ -66,7 +66,8 @@ function touch (app: Application, ttl: number): Promise<void> {
     await app.write(['row:7'], async () => {
       hasFound = await app.rows.touch(app.key(7), { ttl })
       app.history.touch(read, ttl, hasFound)
-    }, { isOptional: true, spares: value => value.call === read.call })
+      // a shorter lifetime costs as much as a set, which reaches the results of other releases
+    }, { isOptional: true, spares: value => value.call === read.call && servesRelease(value, read) })
     return hasFound
   })
 }
