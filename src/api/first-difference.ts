@@ -12,7 +12,7 @@ export function firstDifference (a: unknown, b: unknown, key = ''): string | und
   return isSameData(a, b) ? undefined : (pathIn(a, b, key, new Set()) ?? '').replace(/^\./, '')
 }
 
-/** Descends into two values that differ. @returns undefined if that only leads back to an object in `visited` */
+/** Descends into two values that differ. @returns undefined if the descent only leads back to an object in `visited` */
 function pathIn (a: unknown, b: unknown, key: string, visited: Set<unknown>): string | undefined {
   if (!hasFields(a) || !hasFields(b) || Array.isArray(a) !== Array.isArray(b)) return ''
   if (visited.has(a)) return undefined

@@ -1,10 +1,10 @@
 // The removals that were made in the async context of a write scope that had ended. A queue or pool may run a job in
-// the context of an earlier job, and such a removal is the only evidence of that. It may belong to any scope that is
-// open, so they all repeat it.
+// the context of an earlier job, and such a removal is the only sign of such a queue. The removal may belong to any
+// scope that is open, so they all repeat it.
 //
-// It may just as well come from a listener that its write did not await. So a later set cancels the repeat of its key's
-// removal, which would otherwise reverse the order of the two calls. The removal of a tag or a group is repeated in any
-// case, because it also names other values.
+// The removal may just as well come from a listener that its write did not await. So a later set cancels the repeat of
+// its key's removal, which would otherwise reverse the order of the two calls. The removal of a tag or a group is
+// repeated in any case, because it also names other values.
 
 import { idOf, type Removal } from '../base/removal.ts'
 

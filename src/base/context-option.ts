@@ -1,5 +1,5 @@
-// The option `context`. Without it, the cache infers whether a function uses its caller's request, and warns when that
-// has cost something.
+// The option `context`. Without it, the cache infers whether a function uses its caller's request, and warns when the
+// inference has cost something.
 
 import { show } from './errors.ts'
 import { oneOf } from './validation.ts'

@@ -5,14 +5,14 @@ import { messageOf } from './errors.ts'
 export class FailureFilter {
   #last: string | undefined
 
-  /** Records a failure. @returns whether it differs from the last one */
+  /** Records a failure. @returns whether the failure differs from the last one */
   isNew (failure: unknown): boolean {
     const last = this.#last
     this.#last = messageOf(failure)
     return this.#last !== last
   }
 
-  /** Records a success. @returns whether it ends a series of failures */
+  /** Records a success. @returns whether the success ends a series of failures */
   recovers (): boolean {
     const wasFailing = this.#last !== undefined
     this.#last = undefined

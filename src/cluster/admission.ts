@@ -54,7 +54,7 @@ export class Admission {
   readonly #lists = new Concurrency(1)
   /** Counts removals of peers. */
   #removals = 0
-  /** That count at each peer's last removal, for at most MAX_MEMBERS peers. */
+  /** The value of `#removals` at each peer's last removal, for at most MAX_MEMBERS peers. */
   readonly #removedAt = new Map<string, number>()
 
   constructor (node: AdmissionContext, exchange: TableExchange) {
@@ -169,7 +169,7 @@ export class Admission {
     return singleFlight(this.#inFlight, key, () => this.#dial(address, options))
   }
 
-  /** Connects, exchanges tables, and admits the peer. @returns its id, which may be this node's */
+  /** Connects, exchanges tables, and admits the peer. @returns the peer's id, which may be this node's */
   async #dial (address: Multiaddr, options: AdmissionOptions, isRepeated = false): Promise<PeerId> {
     const { signal, byUser = true, deferred } = options
     const { view, dialler, network } = this.#node
@@ -270,7 +270,7 @@ export class Admission {
   #isKnownAt (address: Multiaddr, { self, peerId, multiaddrs }: Member): boolean {
     if (self) return true
     if (this.#node.dialler.isConnected(peerId)) return this.#answeredAt.get(address.toString())?.isCurrent !== false
-    // it is known to listen there, and is dialled when it is needed
+    // the peer is known to listen there, and is dialled when it is needed
     return peerIdIn(address) !== undefined && multiaddrs.some(known => known.equals(address))
   }
 

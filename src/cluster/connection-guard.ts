@@ -25,7 +25,7 @@ export function connectionGuard ({ components, network }: GuardContext): Connect
   function onOpen ({ detail: connection }: CustomEvent<Connection>): void {
     // 1. The choice of the multiplexer arrives together with further bytes.
     // 2. Those cannot be decrypted, so the connection closes.
-    // 3. The multiplexer never hears of that, and would keep running.
+    // 3. The multiplexer never hears of the closing, and would keep running.
     if (connection.status !== 'open') hangUp(connection, new ConnectionLostError('it closed as it opened'))
     else check(connection, true)
   }

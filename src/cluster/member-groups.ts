@@ -8,10 +8,10 @@ import type { MemberRecord } from '../membership/member-record.ts'
 /**
  * What this node assumes of a member's group, in addition to its announcement.
  * - 'expected': the member was there when this node began the group, and as a rule all processes begin a group at the
- *   same time. That ends when the member announces or denies the group.
- * - 'denied': it said that it lacks the group. This counts only while it announces no groups.
+ *   same time. The assumption ends when the member announces or denies the group.
+ * - 'denied': the member said that it lacks the group. This counts only while it announces no groups.
  * - 'no loader': this node loads the group, and the member answered that it has no value: it has no loader, but does
- *   not announce that.
+ *   not announce the lack.
  */
 type Assumption = 'expected' | 'denied' | 'no loader'
 

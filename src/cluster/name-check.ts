@@ -60,7 +60,7 @@ export class NameCheck {
         this.#timer = clock.setTimeout(() => { this.check() }, RETRY_DELAY)
       } else {
         log.error('%s', taken.message)
-        // that this node owns nothing shows nowhere else
+        // nothing else shows that this node owns no keys
         warnOnce('GROUPCACHE_NAME_TAKEN', taken.message)
       }
       events.emit('nameChecked')

@@ -16,7 +16,7 @@ interface AddressListInit {
   connect: (address: Multiaddr, options: { signal: AbortSignal }) => Promise<PeerId>
   /** Whether a peer need not be dialled. */
   isSettled: (peer: PeerId) => boolean
-  /** Why an address need not be dialled; undefined = it should be. */
+  /** Why an address need not be dialled; undefined = the address should be dialled. */
   whose?: (address: Multiaddr) => Whose | undefined
   dials: Concurrency
   /**
@@ -130,7 +130,7 @@ export class AddressList {
 }
 
 /**
- * Whether a dial failed because the address is this node's own: that is the only thing that can be wrong with an
+ * Whether a dial failed because the address is this node's own. Nothing else can be wrong with an
  * address that was parsed.
  */
 export function isOwn (err: unknown): boolean {

@@ -9,7 +9,7 @@ import type { Clock } from '../util/clock.ts'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
-/** Two members find each other at once: the lower id dials, and the other waits this many milliseconds for that. */
+/** Two members find each other at once: the lower id dials, and the other waits this many milliseconds for the dial. */
 const DIAL_DELAY = 300
 /** Peers that are dialled at a time. The first peers name the others, which need not be dialled here then. */
 const MAX_CONNECTING = 2

@@ -33,7 +33,7 @@ type MemberInternals = Partial<Pick<
 export type InternalGroup<V> = Group<V, undefined> & {
   /** The current call may be part of a `cache.write`. */
   readonly isInWrite?: boolean
-  /** It has the async context of a `cache.write` that has ended. */
+  /** The call has the async context of a `cache.write` that has ended. */
   readonly isAfterWrite?: boolean
   /** For a call that takes several steps, and should count as one get. `countMiss`: it asks the database. */
   readonly steps?: GroupHandle<V>['steps']

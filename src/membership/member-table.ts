@@ -59,7 +59,7 @@ export class MemberTable {
     return this.all().filter(({ id }) => this.hasMet(id))
   }
 
-  /** Stores a record if it is newer than the known one, and there is room. @returns whether it was stored */
+  /** Stores a record if it is newer than the known one, and there is room. @returns whether the record was stored */
   merge (record: MemberRecord, now: number): boolean {
     const row = this.#rows.get(record.id)
     if (row !== undefined && !supersedes(record, row.record)) return false

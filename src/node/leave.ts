@@ -87,8 +87,8 @@ export async function finishWrites (
 /**
  * Resolves when the others know that this member leaves, or after LEAVE_TIMEOUT. From now on it answers with no value
  * of another owner. Otherwise:
- * 1. It says goodbye.
- * 2. An owner loses their connection, and takes that for its end.
+ * 1. This member says goodbye.
+ * 2. An owner loses their connection, and takes the loss for this member's end.
  * 3. The owner removes a key, and waits for no lease.
  * 4. This member has noticed nothing, and answers with its stale copy.
  */

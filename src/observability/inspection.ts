@@ -12,7 +12,7 @@ export interface KeyReport {
 
 /**
  * @param member - one that has the value, or else its owner
- * @param ask - gets a member's figures about a key; undefined = it has not answered
+ * @param ask - gets a member's figures about a key; undefined = the member has not answered
  */
 export async function inspect (
   group: CacheGroup<unknown> | undefined, key: string, member: string,

@@ -56,14 +56,14 @@ export class RingHistory {
     return mark !== 0 && (mark === this.#previousMark || mark === this.steadyMark(now))
   }
 
-  /** When the ring last changed; `now` if that was too long ago for any value to be on its way. */
+  /** When the ring last changed; `now` if the change was too long ago for any value to be on its way. */
   changedAt (now: number): number {
     return this.#recent(now)[0]?.until ?? now
   }
 
   /**
-   * When the value of a key may have begun to wait at member `id`, at the earliest. That is the last change of the
-   * ring, unless this member owned the key before that, and `id` has since neither owned it nor kept its replica.
+   * When the value of a key may have begun to wait at member `id`, at the earliest: at the last change of the ring,
+   * unless this member owned the key before the change, and `id` has since neither owned it nor kept its replica.
    */
   movedAt (id: string, hash: number, copies: 1 | 2, now: number): number {
     let at = this.changedAt(now)

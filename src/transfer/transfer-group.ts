@@ -85,7 +85,8 @@ export class TransferGroup {
   #expectValues (now: number): void {
     const { self } = this.#context.view
     this.sources = this.sources.carriedOver(now)
-    // a client-only member asks them too: that is how a store learns the group's name, and restores it from its folder
+    // a client-only member asks them too, so that a store learns the group's name, and restores the group from its
+    // folder
     for (const id of this.history.possibleHolders(this.copies, now)) if (id !== self) this.sources.add(id, now, false)
   }
 

@@ -7,7 +7,7 @@ import { messageOf } from '../errors.ts'
 
 /**
  * @param what - the flag or variable that names the file
- * @returns its text, with the byte order mark if it has one
+ * @returns the file's text, with the byte order mark if it has one
  * @throws InvalidParametersError
  */
 export function readText (file: string, what: string): string {

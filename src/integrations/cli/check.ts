@@ -41,8 +41,8 @@ export const check: Command = {
 /** Whether the verdict may need a few more seconds to find a problem of this member. */
 function isUndecided ({ state, figures, findings }: MemberSummary): boolean {
   if (findings.some(({ level }) => level !== 'note')) return false
-  // its event loop was delayed in the last second, which counts only if it keeps happening
+  // the member's event loop was delayed in the last second, which counts only if it keeps happening
   if (figures !== undefined) return figures.delay > HIGH_DELAY && figures.uptime >= WARM_UP
-  // it has reported nothing yet: the verdict ignores a suspicion, and reports silence only after some seconds
+  // the member has reported nothing yet: the verdict ignores a suspicion, and reports silence only after some seconds
   return state === 'suspect' || (state === 'alive' && findings.length === 0)
 }

@@ -13,7 +13,7 @@ const onSignal = stopListener(
 process.on('SIGINT', onSignal).on('SIGTERM', onSignal)
 /** Commands whose work is not their output: a member keeps running, and `check` still has to return its exit code. */
 const outlivesOutput = ['serve', 'store', 'check'].includes(process.argv[2] ?? '')
-// a program that reads only a part of the output, such as head, closes the pipe: that is not a failure
+// a program that reads only a part of the output, such as head, closes the pipe, which is not a failure
 process.stdout.on('error', ({ code }: NodeJS.ErrnoException) => {
   if (!outlivesOutput) process.exit(code === 'EPIPE' ? 0 : 1)
 })

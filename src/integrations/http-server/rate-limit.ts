@@ -34,7 +34,7 @@ export class RateLimit {
   }
 }
 
-/** A client is its address, or for IPv6 its /64, because it can use any address within that. */
+/** A client is its address, or for IPv6 its /64, because it can use any address of its subnet. */
 function clientOf (c: RequestContext): string {
   const address = addressOf(c.env.incoming) ?? ''
   return isIPv6(address) ? expandIPv6(address).split(':', 4).join(':') : address

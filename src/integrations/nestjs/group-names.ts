@@ -18,7 +18,7 @@ export interface Registered {
   /** If the provider is transient or request-scoped, this is a placeholder whose methods are never called. */
   readonly instance: object
   readonly wrapper: Wrapper
-  /** It is a provider or a controller. */
+  /** The class is a provider or a controller. */
   readonly isDeclared: boolean
   /** Names for the instance, from the shortest to the most specific. */
   readonly labels: readonly string[]

@@ -12,7 +12,7 @@ export class ClusterClock {
     return this.observe(Date.now())
   }
 
-  /** Moves the clock forward to a time that another process has stated. @returns the time after that */
+  /** Moves the clock forward to a time that another process has stated. @returns the clock's new time */
   observe (time: number): number {
     const steady = Math.floor(systemClock.now())
     this.#offset = Math.max(this.#offset, time - steady)

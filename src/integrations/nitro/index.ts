@@ -70,7 +70,7 @@ function configure (options: NitroOptions): void {
 
 /**
  * Nitro 3 numbers the handlers of route rules in the order of their first requests, so the key of a page would differ
- * between processes. This gives the rules the name that they have in Nitro 2, unless that could override another.
+ * between processes. This gives the rules the name that they have in Nitro 2, unless that name could override another.
  */
 function nameRouteRules (options: NitroOptions): void {
   const rules = Object.entries(options.routeRules)

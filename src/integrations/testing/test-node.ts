@@ -37,7 +37,10 @@ export class TestNode {
     return this.ended
   }
 
-  /** Says what this node is still waiting for; undefined = it has settled. @param side - the nodes that it reaches */
+  /**
+   * Says what this node is still waiting for; undefined = the node has settled.
+   * @param side - the nodes that it reaches
+   */
   whyUnsettled (side: readonly TestNode[]): string | undefined {
     const { members } = this.cache
     const who = `node ${this.#index}, ${this.cache.name},`

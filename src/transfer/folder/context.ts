@@ -30,7 +30,10 @@ export interface SavedValuesInit extends Pick<PeersSeenInit, 'isDead'> {
   others: () => readonly string[]
   /** Whether this process has looked for other members wherever it can. */
   hasLooked: () => boolean
-  /** Asks a member what was removed in the last `elapsed` milliseconds. @returns false = it does not know all of it */
+  /**
+   * Asks a member what was removed in the last `elapsed` milliseconds.
+   * @returns false = the member does not know all removals
+   */
   hear: (id: string, elapsed: number) => Promise<boolean>
   /**
    * Declares that this process has values from `elapsed` milliseconds ago: members that it meets later have to report

@@ -83,9 +83,9 @@ export class PeersSeen {
   }
 
   /**
-   * Notes that a member has joined. A member that shares the folder has left a marker before that.
+   * Notes that a member has joined. A member that shares the folder leaves a marker before it joins.
    * @param runs - all runs in the folder now
-   * @returns whether it is the first member that does not share the folder
+   * @returns whether this is the first member that does not share the folder
    */
   async meet (id: string, runs: Promise<readonly Run[]>): Promise<boolean> {
     const isClient = this.clients.has(id)

@@ -2,8 +2,8 @@
 // protocol negotiation a byte at a time, as long as input is left, and no timer runs meanwhile: 250 KiB of an endless
 // length prefix, or of useless proposals, block the process for seconds.
 //
-// libp2p has no option for that. So this file inspects incoming data before libp2p does: it replaces methods of a
-// connection, a stream, and a node's upgrader. It leaves alone any object whose internals are not as expected.
+// libp2p has no option for such limits. So this file inspects incoming data before libp2p does: it replaces methods of
+// a connection, a stream, and a node's upgrader. It leaves alone any object whose internals are not as expected.
 
 import { isUint8ArrayList, type Uint8ArrayList } from 'uint8arraylist'
 import { MAX_NEGOTIATION_BYTES } from '../../util/constants.ts'

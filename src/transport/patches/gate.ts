@@ -79,7 +79,8 @@ export class Gate {
     for (const other of this.#handshakes.values()) if (other === host) pending++
     if (pending >= MAX_PENDING_PER_HOST) return this.#refuse(connection, `${pending} of its handshakes are under way`)
     this.#handshakes.set(connection, host)
-    // it is refused only after the handshake, by which the peer can tell a refusal from a process that has stopped
+    // a foreign connection is refused only after the handshake, by which the peer can tell a refusal from a process
+    // that has stopped
     if (this.#isForeign(connection)) {
       const { message } = new ForeignAddressError()
       warnOnce('GROUPCACHE_HANDSHAKE_REFUSED', `refused a connection from ${host}: ${message}`)

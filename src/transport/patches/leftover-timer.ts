@@ -1,5 +1,5 @@
 // Clears a timer that outlives a stop: the address manager's delayed update of addresses. It fires uselessly within a
-// second, and until then the process cannot end by itself. libp2p has no option for that.
+// second, and until then the process cannot end by itself. libp2p has no option to cancel the timer.
 
 import { hasMembers, warnUnpatched } from './internals.ts'
 

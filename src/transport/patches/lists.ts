@@ -2,8 +2,8 @@
 // list removes its parts one by one, and shifts all others each time. For a message that arrives a byte at a time, the
 // cost is quadratic: 60,000 bytes block the process for 2.5 seconds, and 4 MiB would take hours.
 //
-// The package has no option for that. So this code replaces `consume` for all lists of a class by a faster method with
-// the same result, unless the lists' internals are not as expected.
+// The package has no option that avoids the cost. So this code replaces `consume` for all lists of a class by a faster
+// method with the same result, unless the lists' internals are not as expected.
 
 import { Uint8ArrayList } from 'uint8arraylist'
 import { hasMembers, warnUnpatched } from './internals.ts'

@@ -1,6 +1,6 @@
 // libp2p announces a public listen address only after another node has confirmed that it is reachable. Members do not
 // confirm addresses for each other, so on hosts with public addresses they would announce only loopback. libp2p has no
-// option for that; this file uses only public interfaces.
+// option to skip the confirmation; this file uses only public interfaces.
 
 import type { GroupcacheComponents } from '../../base/types/groupcache.ts'
 

@@ -38,7 +38,7 @@ export class MemberPoller {
   #isAsking = false
   /** The member's total of gets about every STEP, the latest last. `at` is a Clock.now(). */
   #totals: Array<{ at: number, gets: number }> = []
-  /** The member's `process.news` counter when `news` was read, and when that was. */
+  /** The member's `process.news` counter when `news` was read, and the time of the reading. */
   #newsRead = { counter: 0, at: 0 }
   /** For each of the last answers: the round trip, the CPU time since the answer before, and the process's figures. */
   readonly #answers: Array<{ took: number, cpu: number, delay: number, members: number }> = []

@@ -5,7 +5,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { isLoopbackHost } from '../options.ts'
 
 /**
- * @param listening - where a member's HTTP server listens, as `127.0.0.1:4580`; '' = it has none
+ * @param listening - where a member's HTTP server listens, as `127.0.0.1:4580`; '' = the member has none
  * @param addresses - that member's multiaddrs
  * @param own - the multiaddrs of the member that serves the page
  * @returns null if that member has no page, or listens only on another machine's loopback
