@@ -9,7 +9,7 @@ import { Dialler } from '../rpc/connections/dialler.ts'
 import { TlsLines } from '../rpc/mail/line-transport.ts'
 import { TableExchange } from '../rpc/table-exchange.ts'
 import { PathProbe } from '../rpc/connections/path-probe.ts'
-import { VERSION, requestProtocols } from '../rpc/wire/versions.ts'
+import { VERSION, requestProtocol } from '../rpc/wire/versions.ts'
 import { handOver, sayGoodbye } from './leave.ts'
 import { AwakeClock } from '../util/awake-clock.ts'
 import { oncePerTick } from '../util/clock.ts'
@@ -159,7 +159,7 @@ export class Cluster {
       isOther: (id, group) => this.#localCaches?.isOther(id, group) === true,
       membership: () => this.#membership
     }, {
-      protocols: requestProtocols(prefix),
+      protocol: requestProtocol(prefix),
       relayProtocol: `${prefix}/relay/1.2.0`,
       timeout: rpc.timeout,
       probeTimeout: (membership === 'manual' ? TIMINGS.lan : membership).probeTimeout * PROBE_SHARE,

@@ -22,8 +22,8 @@ export interface NetworkInit
   extends
   Omit<PeerSettings, 'isStarted' | 'opener' | 'turns' | 'reach' | 'active'>,
   Omit<ReachabilityInit, 'transport' | 'awake'> {
-  /** The protocol ids of request streams. They contain the cluster's name, so a peer of another one is refused. */
-  protocols: string[]
+  /** The protocol id of request streams. It contains the cluster's name, so a peer of another one is refused. */
+  protocol: string
   /** The protocol by which members relay streams for each other. @default no relaying */
   relayProtocol?: string | undefined
   /** Whether this node talks to a peer that comes through another member. */
@@ -86,12 +86,9 @@ export class Network {
 
   async start (): Promise<void> {
     this.settings.isStarted = true
-    const { protocols, registrar } = this.init
+    const { protocol, registrar } = this.init
     const onStream: StreamHandler = (stream, { remotePeer }) => { this.peer(remotePeer).accept(stream) }
-    await Promise.all([
-      ...protocols.map(protocol => registrar.handle(protocol, onStream, STREAM_LIMITS)),
-      this.relay?.start()
-    ])
+    await Promise.all([registrar.handle(protocol, onStream, STREAM_LIMITS), this.relay?.start()])
   }
 
   /** Rejects all pending requests. */
@@ -99,9 +96,9 @@ export class Network {
     this.settings.isStarted = false
     const reason = new ConnectionLostError('this node was stopped')
     for (const peer of this.peers.values()) peer.stop(reason)
-    const { protocols, registrar } = this.init
+    const { protocol, registrar } = this.init
     this.reach.clear()
-    await Promise.all([...protocols.map(protocol => registrar.unhandle(protocol)), this.relay?.stop()])
+    await Promise.all([registrar.unhandle(protocol), this.relay?.stop()])
   }
 
   /**

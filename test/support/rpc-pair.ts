@@ -63,7 +63,7 @@ export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000 }: R
       onPeer: async () => {},
       accept: (stream, from) => { void onStream?.(stream.stream, { remotePeer: from } as Connection) },
       network: new Network({
-        protocols: ['/test/rpc/1.6.0'],
+        protocol: '/test/rpc/1.6.0',
         timeout,
         dialler: {
           openStream: async (): Promise<Stream> => {
@@ -101,7 +101,7 @@ export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000 }: R
 export function lonelyNetwork (init: Partial<ConstructorParameters<typeof Network>[0]> = {}): Network {
   const { clock = new FakeClock() } = init
   return new Network({
-    protocols: ['/test/rpc/1.6.0'],
+    protocol: '/test/rpc/1.6.0',
     timeout: 10_000,
     dialler: {
       openStream: () => Promise.reject(new Error('nobody is there')),

@@ -11,8 +11,8 @@ import type { Relay } from './relay.ts'
 import type { Logger, PeerId, Stream } from '@libp2p/interface'
 
 interface StreamOpenerInit {
-  /** See {@link NetworkInit.protocols}. */
-  protocols: string[]
+  /** See {@link NetworkInit.protocol}. */
+  protocol: string
   dialler: Pick<Dialler, 'openStream' | 'isReaching' | 'isConnected'>
   /** See {@link NetworkInit.mayDial}. */
   mayDial?: ((id: string) => boolean) | undefined
@@ -67,7 +67,7 @@ export class StreamOpener {
    * only if no other member hears the peer.
    */
   async open (peer: PeerId, timeout: number, { onDirect, onRefused, isKnownToHaveEnded }: OpenEvents): Promise<Route> {
-    const { dialler, protocols, reach, awake, mayDial } = this.init
+    const { dialler, protocol, reach, awake, mayDial } = this.init
     const id = peer.toString()
     const search = { isOver: false }
     if (mayDial?.(id) === false && !dialler.isConnected(peer)) return this.viaRelay(id, search)
@@ -77,7 +77,7 @@ export class StreamOpener {
     // 2. One attempt to open a stream after the other times out, or is relayed.
     // 3. The dial succeeds. All those streams would open at once, and the peer would refuse this node for that.
     const onConnected = (): void => { if (search.isOver || awake.now() > wantedUntil) throw new TooLateError() }
-    const direct = dialler.openStream(peer, protocols, { timeout, onConnected }).then((stream): Route => ({ stream }))
+    const direct = dialler.openStream(peer, protocol, { timeout, onConnected }).then((stream): Route => ({ stream }))
     const hasEnded = direct.then(() => false, async (err: unknown) => {
       if (isKnownToHaveEnded() || !isRefusal(err)) return isKnownToHaveEnded()
       const verdict = reach.hasEnded(id)

@@ -17,11 +17,11 @@ export function isAtLeast (announced: string, version: Version): boolean {
 const REQUESTS = '/rpc/1.6.0'
 
 /**
- * The protocol ids for a cluster's request streams.
+ * The protocol id of a cluster's request streams.
  * @param prefix - the common beginning of all the cluster's protocol ids
  */
-export function requestProtocols (prefix: string): string[] {
-  return [prefix + REQUESTS]
+export function requestProtocol (prefix: string): string {
+  return prefix + REQUESTS
 }
 
 /** Whether a protocol id is that of a request stream, in any cluster. */

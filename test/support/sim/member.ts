@@ -70,7 +70,7 @@ export function createMember (process: SimNode, init: MemberInit): Member {
   const { mayReplace, quorum, maxWriteWait } = init
   const node = { self, groups, events, clock, awake, random, log, warnOfWrite, mayReplace, quorum, maxWriteWait }
   const core: RingCore = new RingCore({ ...node, membership: () => membership }, {
-    protocols: ['/rpc/1.6.0'],
+    protocol: '/rpc/1.6.0',
     relayProtocol: '/relay/1.2.0',
     timeout: init.rpcTimeout,
     probeTimeout: timing.probeTimeout / 2,

@@ -36,11 +36,10 @@ export class SimTransport {
 
   async openStream (
     peer: PeerId,
-    protocols: string | string[],
+    protocol: string,
     { timeout = STREAM_TIMEOUT }: { timeout?: number } = {}
   ): Promise<Stream> {
     const id = peer.toString()
-    const protocol = [protocols].flat()[0] as string
     const end = await this.#connect(id)
     try {
       return await this.#newStream(end, protocol, timeout)
@@ -59,8 +58,8 @@ export class SimTransport {
     this.#handlers.set(protocol, handler)
   }
 
-  async unhandle (protocols: string | string[]): Promise<void> {
-    for (const protocol of [protocols].flat()) this.#handlers.delete(protocol)
+  async unhandle (protocol: string): Promise<void> {
+    this.#handlers.delete(protocol)
   }
 
   isConnected (peer: PeerId): boolean {

@@ -40,7 +40,7 @@ function start (
   const apart: string[] = []
   let directs = 0
   const opener = new StreamOpener({
-    protocols: ['/rpc/1.1.0'],
+    protocol: '/rpc/1.1.0',
     dialler: { openStream: direct, isReaching, isConnected: () => false },
     reach: {
       relayOf: () => undefined,
