@@ -1,8 +1,6 @@
 // Compresses a table of short strings into text. It is written column by column, and a whole number as its difference
 // from the one above, so a sorted table takes little more space than its distinct values.
 
-import { deflateRawSync, inflateRawSync } from 'node:zlib'
-
 /** Ten times the table of the most groups that fit into a member's record. */
 const MAX_BYTES = 1024 * 1024
 const MAX_COLUMNS = 32
@@ -16,11 +14,14 @@ export function packTable (rows: ReadonlyArray<readonly string[]>): string {
     const [cell, above] = [row[column] ?? '', rows[i - 1]?.[column] ?? '']
     return WHOLE_NUMBER.test(cell) && WHOLE_NUMBER.test(above) ? `${DIFFERENCE}${Number(cell) - Number(above)}` : cell
   }))
+  // loaded only now: few processes have so many groups
+  const { deflateRawSync } = process.getBuiltinModule('node:zlib')
   return deflateRawSync(columns.map(cells => cells.join()).join(';')).toString('base64url')
 }
 
 /** @param count - the number of rows @returns undefined if the text is malformed */
 export function unpackTable (text: string, count: number): string[][] | undefined {
+  const { inflateRawSync } = process.getBuiltinModule('node:zlib')
   let columns: string[][]
   try {
     const table = inflateRawSync(Buffer.from(text, 'base64url'), { maxOutputLength: MAX_BYTES }).toString()
