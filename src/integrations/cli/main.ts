@@ -5,6 +5,9 @@ import { constants } from 'node:os'
 import { stopListener } from '../../util/signals.ts'
 import { run } from './run.ts'
 
+// for the modules of a member, which are imported later. Deno lacks the function, and has a cache of its own
+process.getBuiltinModule('node:module').enableCompileCache?.()
+
 const interrupt = new AbortController()
 const onSignal = stopListener(
   signal => { interrupt.abort(new Error(`interrupted by ${signal}`)) },
