@@ -90,7 +90,8 @@ export class ServedGet {
     try {
       if (!isClosed && value === undefined) outbox.frames.frame(FrameType.miss, id)
       if (!isClosed && value !== undefined) {
-        if (value.tags instanceof PackedTags && !this.stream.readsPackedTags) value = { ...value, tags: value.tags.list }
+        const { tags } = value
+        if (tags instanceof PackedTags && !this.stream.readsPackedTags) value = { ...value, tags: tags.list }
         // the age and the time that is left make up the whole ttl, which limits the results that are built from it
         outbox.frames.value(id, value, this.sendsAge || value.ttl < UNSET_TTL ? value.age : undefined)
       }

@@ -41,7 +41,7 @@ export function readTags (fields: FieldReader): Tags {
   const hashes = fields.i32s(checkCount(count - PACKED, MAX_TAGS))
   const text = fields.longText()
   if (!isShort(text, hashes.length) || !PLAIN_ARRAY.test(text)) {
-    throw new ProtocolViolationError(`packed tags of ${text.length} characters, expected ${hashes.length} short strings`)
+    throw new ProtocolViolationError(`packed tags of ${text.length} characters, expected ${hashes.length} strings`)
   }
   return new PackedTags(text, hashes, readTagList(fields, MAX_TAGS - hashes.length))
 }

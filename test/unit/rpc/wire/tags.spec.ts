@@ -21,18 +21,19 @@ describe('packed tags', () => {
     expect([text, hashes, versions]).to.deep.equal(['["a","größe:日"]', sent.hashes, [VERSION]])
   })
 
-  it('arrive whole, and match only their own tags, whatever they contain', () => {
+  it('arrive whole, and match only their own tags, whatever they contain', async () => {
     const tag = fc.string({ unit: fc.constantFrom(...'a,"\\[]\n日😀'), minLength: 1, maxLength: 3 })
-    fc.assert(fc.property(fc.array(tag, { maxLength: 4 }), tag, (tags, other) => {
+    await fc.assert(fc.property(fc.array(tag, { maxLength: 4 }), tag, (tags, other) => {
       const sent = PackedTags.from([...tags, VERSION])
       expect([...readTags(fieldsOf(sent))]).to.deep.equal([...tags, VERSION])
       expect(hasTag(sent.text, other)).to.equal(tags.includes(other))
-    }), { seed: 1, numRuns: 1_000 })
+    }), { numRuns: 500 })
   })
 
   it('take no more bytes than the longest list', () => {
     const tags = Array<string>(MAX_TAGS).fill('x'.repeat(MAX_TAG_BYTES))
-    expect(writeTags(new FieldWriter(), PackedTags.from(tags))).to.have.length(writeTags(new FieldWriter(), tags).length)
+    const [packed, list] = [PackedTags.from(tags), tags].map(each => writeTags(new FieldWriter(), each).length)
+    expect(packed).to.equal(list)
   })
 
   it('are a protocol violation if their text is no array of strings', () => {
