@@ -20,6 +20,8 @@ describe('a process that was paused', () => {
     for (const key of keys) await a.get(key)
     const release = cluster.hold('b', 'a')
     const removed = b.remove(keys[0])
+    // a removal starts at the end of its tick
+    await sleep()
     cluster.stall(MAX_STANDSTILL)
     expect(keys.filter(key => a.peek(key) !== undefined)).to.deep.equal([])
     // member c has resynced by then
@@ -55,6 +57,8 @@ describe('a process that was paused', () => {
     await sleep()
     const release = cluster.hold('b', 'a')
     const removed = b.remove(keys[0])
+    // a removal starts at the end of its tick
+    await sleep()
     cluster.stall(MAX_STANDSTILL)
     await sleep(100).then(query.resolve)
     await gets.then(release)
@@ -87,6 +91,8 @@ describe('a process that was paused', () => {
     await a.getMany(keys)
     const release = cluster.hold('b', 'a')
     const removed = b.remove(keys[0])
+    // a removal starts at the end of its tick
+    await sleep()
     cluster.stall(MAX_STANDSTILL)
     const getting = a.getMany(keys)
     expect(await isPending(getting, 2 * CATCH_UP_TIMEOUT)).to.equal(true)

@@ -1,9 +1,23 @@
 import { prometheusMetrics } from '@libp2p/prometheus-metrics'
 import { expect } from 'chai'
 import { Registry } from 'prom-client'
+import { FastStream } from '../../src/transport/patches/index.ts'
+import { patch } from '../support/patch.ts'
 import { rejection } from '../support/thrown.ts'
 import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.ts'
-import { duration } from '../support/virtual-time.ts'
+import { duration, sleep } from '../support/virtual-time.ts'
+
+/** Counts the packets that all members send during some work, while virtual time stands still. */
+async function countPackets (work: () => Promise<unknown>): Promise<number> {
+  let packets = 0
+  await sleep(1)
+  const restore = patch(FastStream, 'send', original => function (this: FastStream, ...args) {
+    packets++
+    return original.apply(this, args)
+  })
+  await work().finally(restore)
+  return packets
+}
 
 describe('removals of one tick', () => {
   useVirtualTime()
@@ -30,6 +44,20 @@ describe('removals of one tick', () => {
     const { a } = await cluster.group()
     await Promise.all([cluster.member('a').removeByTag(['x', 'y']), a.expireByTag('z'), a.clear()])
     expect(await registry.metrics()).to.match(/^groupcache_rpc_duration_seconds_count\{.*"forget".*\} 1$/m)
+  })
+
+  it('share their packets with the reads of that tick, and have sent LIFT when they resolve', async () => {
+    const cluster = await startCluster(['a', 'b'])
+    const { a, b } = await cluster.group({ load: undefined })
+    const keys = cluster.keys(8, 'b')
+    for (const key of keys) await b.set(key, 'value')
+    await a.has(cluster.key('b'))
+    const packets = await countPackets(async () => {
+      const calls = keys.map(key => Promise.all([a.has(key), a.remove(key)]))
+      for (const [wasPresent] of await Promise.all(calls)) expect(wasPresent).to.equal(true)
+    })
+    // the questions with BAR, their answers with the acknowledgement, and LIFT
+    expect(packets).to.equal(3)
   })
 
   it('keep their kind: an expiry leaves the stale value, and a removal does not', async () => {

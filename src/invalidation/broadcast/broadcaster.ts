@@ -6,14 +6,14 @@ import {
 } from '../../rpc/messages/invalidation.ts'
 import { inFrames, weightOf } from '../../rpc/wire/removal-frames.ts'
 import { newTicket, type Announced } from '../../base/removal.ts'
-import { untilNextRound } from '../../util/clock.ts'
+import { inNextRound, untilNextRound } from '../../util/clock.ts'
 import { RETRY, STALL_TIME } from '../../util/patience.ts'
 import { retry } from '../../util/retry.ts'
 import { LEASE } from '../../util/time-windows.ts'
 import { Timers } from '../../util/timers.ts'
 import { BarLetters } from './bar-letters.ts'
 import { Delivery, type Courier } from './delivery.ts'
-import { gathering, gatheringWhileOpen, type Submit } from './gatherer.ts'
+import { gathering, type Submit } from './gatherer.ts'
 import { Leader, type Confirm } from './leader.ts'
 import { Machine, isOfKeys, type Host, type RequestOrigin } from './machine.ts'
 import { LeaderStalledError, Submitter } from './submitter.ts'
@@ -61,7 +61,8 @@ export class Broadcaster {
   readonly #takeover: Takeover
   readonly #letters: BarLetters
   readonly #timers: Timers
-  readonly #openWrites = new Set<Promise<BroadcastEnd>>()
+  /** The submissions of writes that are in progress. */
+  readonly #openWrites = new Set<Submission>()
   readonly #submitWrite: Submit
   readonly #submitRecovery: Submit
   readonly #leadRecovery: Submit
@@ -108,8 +109,11 @@ export class Broadcaster {
     this.#submitter = new Submitter(ports, machine)
     const timers = this.#timers = new Timers(clock)
     const throttle = (flush: () => void): () => void => timers.throttled(RECOVERY_INTERVAL, flush)
-    const submitWrite: Submit = removals => this.#delegate({ removals, isRecovery: false })
-    this.#submitWrite = gatheringWhileOpen(submitWrite, clock, this.#openWrites)
+    // a busy process merges the writes of a round. They never wait for an open one, which a frozen member may hold up
+    this.#submitWrite = gathering(removals => this.#delegate({ removals, isRecovery: false }), flush => () => {
+      if (this.#openWrites.size === 0) flush()
+      else inNextRound(clock, flush)
+    })
     this.#submitRecovery = gathering(removals => this.#delegate({ removals, isRecovery: true }), throttle)
     this.#leadRecovery = gathering(removals => leader.submit({ removals, isRecovery: true }), throttle)
     const recover = (removals: readonly Announced[], appliedBy?: string): Promise<unknown> => appliedBy === undefined
@@ -193,35 +197,46 @@ export class Broadcaster {
     return submission.isRecovery ? this.#leadRecovery(submission.removals) : this.#leader.submit(submission)
   }
 
+  /** Has a submission broadcast by another member, or else leads. */
+  async #delegate (submission: Submission): Promise<BroadcastEnd> {
+    const { view, clock } = this.#ports
+    const { removals, isRecovery } = submission
+    const failures: unknown[] = []
+    const leaders = this.#chooseLeaders(submission)
+    if (!isRecovery) this.#openWrites.add(submission)
+    let outcome = leaders.length === 0 ? undefined : await this.#keepAsking(leaders, submission, failures)
+    // a node that has stopped would raise a bar that nobody lifts, and still have it after its next start
+    if (!view.isOpen) outcome ??= { acknowledged: [], isCancelled: true, quorum: 0 }
+    if (outcome === undefined) {
+      // all owners lose a leader at the same time. If each led in its place, there would be a broadcast for each
+      const isLeaderLost = !isRecovery && failures.some(err => !(err instanceof LeaderStalledError)) &&
+        !view.isClient(view.self)
+      outcome = await (isLeaderLost ? this.#submitRecovery(removals) : this.#lead(submission))
+      // LIFT has left, and members in this very process read it in the next round. So a test that counts loads finds no
+      // bar after a removal
+      if (outcome.acknowledged.length > 1) await untilNextRound(clock)
+    }
+    this.#openWrites.delete(submission)
+    if (failures.length === 0 || isRecovery || isOfKeys(removals) || outcome.isCancelled) return outcome
+    const byFormerLeaders = failures.map(async err => !(err instanceof LeaderStalledError) || err.mayHaveCancelled)
+    return { ...outcome, isCancelled: (await Promise.all(byFormerLeaders)).includes(true) }
+  }
+
   /**
-   * A client keeps asking the owners. Otherwise:
+   * As {@link #askLeaders}, but never rejects, and a client keeps asking the owners. Otherwise:
    * 1. The owners are overloaded, and answer late.
    * 2. Each client leads its own broadcasts, which every owner passes on to every client.
    * 3. No two removals share a batch any more, and the owners never catch up.
    */
-  async #delegate (submission: Submission): Promise<BroadcastEnd> {
-    const { view, clock, awake } = this.#ports
-    const { removals, isRecovery } = submission
+  #keepAsking (leaders: string[], submission: Submission, failures: unknown[]): Promise<BroadcastEnd | undefined> {
+    const { view, awake } = this.#ports
     const isClient = view.isClient(view.self)
-    const failures: unknown[] = []
     let until: number | undefined
     const mayRetry = (): boolean => isClient && view.isOpen && awake.now() < (until ??= awake.now() + CLIENT_RETRY_TIME)
-    const ask = (): Promise<BroadcastEnd | undefined> => this.#askLeaders(submission, failures)
+    const ask = (): Promise<BroadcastEnd | undefined> =>
+      this.#askLeaders(failures.length === 0 ? leaders : this.#chooseLeaders(submission), submission, failures)
     // the errors are logged, and this member leads instead
-    let outcome = await retry(this.#ports, RETRY, ask, mayRetry).catch(() => undefined)
-    if (outcome === undefined) {
-      // a node that has stopped would raise a bar that nobody lifts, and still have it after its next start
-      if (!view.isOpen) return { acknowledged: [], isCancelled: true, quorum: 0 }
-      // all owners lose a leader at the same time. If each led in its place, there would be a broadcast for each
-      const isLeaderLost = !isClient && !isRecovery && failures.some(err => !(err instanceof LeaderStalledError))
-      outcome = await (isLeaderLost ? this.#submitRecovery(removals) : this.#lead(submission))
-      // The LIFT leaves in one round of the event loop, and members in this very process read it in the next. So a test
-      // that counts loads finds no bar after a removal
-      if (outcome.acknowledged.length > 1) await untilNextRound(clock).then(() => untilNextRound(clock))
-    }
-    if (failures.length === 0 || isRecovery || isOfKeys(removals) || outcome.isCancelled) return outcome
-    const byFormerLeaders = failures.map(async err => !(err instanceof LeaderStalledError) || err.mayHaveCancelled)
-    return { ...outcome, isCancelled: (await Promise.all(byFormerLeaders)).includes(true) }
+    return retry(this.#ports, RETRY, ask, mayRetry).catch(() => undefined)
   }
 
   /**
@@ -229,10 +244,9 @@ export class Broadcaster {
    * @param failures - receives their errors
    * @returns undefined = this member has to lead: there is no other leader, or none with a large enough quorum
    */
-  async #askLeaders (submission: Submission, failures: unknown[]): Promise<BroadcastEnd | undefined> {
+  async #askLeaders (leaders: string[], submission: Submission, failures: unknown[]): Promise<BroadcastEnd | undefined> {
     const { view, log, quorum = 0 } = this.#ports
     const { applier, removalLog } = this.#parts
-    const leaders = this.#chooseLeaders(submission)
     const before = failures.length
     for (const leader of leaders) {
       try {

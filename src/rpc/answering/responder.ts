@@ -321,7 +321,9 @@ export class Responder implements ReplyStream, OutboxOwner {
       this.fail(id, err)
     }
     quota?.release(1, bytes)
-    this.outbox.flushSettled()
+    // the last answer has no others to wait for, and the rest of the round may block
+    if (quota !== undefined && quota.open > 0) this.outbox.flushAfterRound()
+    else this.outbox.flushAfterTick()
   }
 
   private fail (id: number, err: unknown): void {

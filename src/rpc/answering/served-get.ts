@@ -164,7 +164,7 @@ export class ServedGet {
     this.openKeys[index] = false
     quotas.requests.open--
     // the last answer has no others to wait for, and the rest of the round may block
-    if (this.isDeferred && quotas.requests.open === 0) outbox.flushSettled()
+    if (this.isDeferred && quotas.requests.open === 0) outbox.flushAfterTick()
     else if (this.isDeferred) outbox.flushAfterRound()
     if (--this.open > 0) return
     quotas.requests.release(0, this.bytes)

@@ -85,7 +85,7 @@ export class PendingGet extends PendingRequest {
     this.states[index] = CANCELLED
     const type = isTimeout(reason) ? FrameType.timedOut : FrameType.cancel
     this.outbox.frames.frame(type, this.id + index)
-    this.outbox.flushSoon()
+    this.outbox.flushAfterTick()
   }
 
   /** Sends what was written without waiting for the end of the tick. */

@@ -153,11 +153,9 @@ export class Requester implements Watched {
     this.slots[slot] = request
     this.pending += left
     this.watchdog.start()
-    // writes and claims come from chains of promises of different lengths, and would each cost a system call
-    if (!(request instanceof PendingGet)) this.outbox.flushSettled()
-    // on a busy stream, other events of this round are likely to bring more gets
-    else if (this.pending > left) this.outbox.flushAfterRound()
-    else this.outbox.flushSoon()
+    // on a busy stream, other events of this round are likely to bring more requests
+    if (this.pending > left) this.outbox.flushAfterRound()
+    else this.outbox.flushAfterTick()
   }
 
   /** Sends any request but a GET, on this stream only. */
@@ -170,7 +168,8 @@ export class Requester implements Watched {
   /** Sends a message that has no answer. */
   post<Question> (message: Message<Question, void>, question: Question): void {
     writeFrame(this.outbox.frames, 0, message, question)
-    this.outbox.flushSettled()
+    if (message.sharesPacket === true) this.outbox.flushAfterRound()
+    else this.outbox.flushAfterTick()
   }
 
   /** Sends what has been written, without waiting for the end of the tick. */

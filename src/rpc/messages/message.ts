@@ -57,6 +57,8 @@ export interface Message<Question, Answer> extends FrameBody<Question> {
    * stays true
    */
   readonly needsLease?: true
+  /** A message without an answer that leaves with the next request, or at the end of the round of the event loop. */
+  readonly sharesPacket?: true
   /** Sent also to a peer that is marked unreachable, because it may be back. */
   readonly reachesGivenUp?: true
   /** Waits, as a GET does, until this node has asked the peer for missed removals: the answer has values. */

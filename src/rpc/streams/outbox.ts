@@ -1,4 +1,5 @@
-// The writing end of a stream: frames written in one tick leave in one send, and wait while the other side is slow.
+// The writing end of a stream: frames written in one tick, or in one round of the event loop, leave in one send. They
+// wait while the other side is slow.
 
 import { afterPromises, inNextRound, rightAfter, systemClock, type Clock } from '../../util/clock.ts'
 import { FrameWriter } from '../wire/frame-writer.ts'
@@ -44,23 +45,11 @@ export class Outbox {
     return this.frames.byteLength + this.fast.stream.writeBufferLength
   }
 
-  /** Sends when this tick's work is done. */
-  flushSoon (): void {
-    this.schedule(rightAfter)
-  }
-
-  /**
-   * Like {@link flushSoon}, for a frame written when a promise has settled. The frames of promises that settle
-   * together leave in one send.
-   */
-  flushSettled (): void {
-    this.schedule(afterPromises)
-  }
-
-  private schedule (later: (task: () => void) => void): void {
+  /** Sends when this tick's work is done, so the frames of promises that settle together leave in one send. */
+  flushAfterTick (): void {
     if (this.isScheduled) return
     this.isScheduled = true
-    later(this.flushScheduled)
+    afterPromises(this.flushScheduled)
   }
 
   private readonly flushScheduled = (): void => {

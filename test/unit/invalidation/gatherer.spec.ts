@@ -1,22 +1,23 @@
 import { expect } from 'chai'
-import { gatheringWhileOpen } from '../../../src/invalidation/broadcast/gatherer.ts'
-import { systemClock, untilNextRound } from '../../../src/util/clock.ts'
+import { gathering } from '../../../src/invalidation/broadcast/gatherer.ts'
+import { MAX_BATCH_KEYS } from '../../../src/util/constants.ts'
 import type { Announced } from '../../../src/base/removal.ts'
 
-describe('gatheringWhileOpen', () => {
-  it('submits the first write in its tick, and merges the later ones of a round without waiting for it', async () => {
+describe('gathering', () => {
+  it('merges the calls of a tick into frames, each of which has only keys or no keys', async () => {
     const submitted: number[][] = []
-    const submit = gatheringWhileOpen(removals => {
+    const submit = gathering(async removals => {
       submitted.push(removals.map(({ ticket }) => ticket))
-      return new Promise(() => {})
-    }, systemClock, new Set())
-    for (const ticket of [1, 2, 3]) {
-      const announced: Announced = { ticket, removal: { kind: 'all', group: 'g' } }
-      void submit([announced])
-      await Promise.resolve()
-    }
-    expect(submitted).to.deep.equal([[1]])
-    await untilNextRound(systemClock)
-    expect(submitted).to.deep.equal([[1], [2, 3]])
+      return { acknowledged: [submitted.length], isCancelled: false, quorum: 0 }
+    }, flush => flush)
+    const ofKeys = (ticket: number, count: number): Announced =>
+      ({ ticket, removal: { kind: 'keys', group: 'g', keys: Array.from({ length: count }, (_, i) => String(i)) } })
+    const ofGroup = (ticket: number): Announced => ({ ticket, removal: { kind: 'all', group: 'g' } })
+
+    const all = [ofKeys(1, 1), ofGroup(2), ofKeys(3, MAX_BATCH_KEYS - 1), ofKeys(4, 1), ofGroup(5)]
+    const outcomes = await Promise.all(all.map(announced => submit([announced])))
+
+    expect(submitted).to.deep.equal([[1, 3], [4], [2, 5]])
+    expect(outcomes.flatMap(({ acknowledged }) => acknowledged)).to.deep.equal([1, 3, 1, 2, 3])
   })
 })

@@ -8,7 +8,7 @@ import {
 } from '../../../src/base/errors.ts'
 import { FrameType, Status, readFailure } from '../../../src/rpc/wire/frames.ts'
 import { startAnsweringEnd as start } from '../../support/answering-end.ts'
-import { settled } from '../../support/fake-clock.ts'
+import { flushed, settled } from '../../support/fake-clock.ts'
 import { plain } from '../../support/asking-end.ts'
 import { written } from '../../support/fake-stream.ts'
 import { ODD_THROWS } from '../../support/thrown.ts'
@@ -136,7 +136,7 @@ describe('a responder', () => {
         submit: (_peer, [first]) => first?.ticket === 1 ? Promise.reject(new Error('no')) : removal.promise
       })
       stream.receive(Buffer.concat([remove(1), remove(2)]))
-      await settled()
+      await flushed()
       expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[FrameType.failed, 1]])
       removal.resolve(COMPLETED)
       await settled()
