@@ -3,6 +3,7 @@
 
 import { expect } from 'chai'
 import { GroupHandle } from '../../src/api/group-handle.ts'
+import { TOUCH } from '../../src/rpc/messages/touch.ts'
 import { TAG } from '../support/sim/database.ts'
 import { MOMENT, SETTLED, expectOutcome, type Process, type Scenario, type World } from '../support/sim/scenario.ts'
 import type { Group, GroupOptions } from '../../src/index.ts'
@@ -128,6 +129,23 @@ describe('beside a blocked member', () => {
     await world.wait(4_000)
     expect(await a.group.getMany([present, absent])).to.deep.equal([undefined, undefined])
   })
+
+  for (const late of ['request', 'letter']) {
+    scripted(`a touch is applied once, if its ${late} comes after thousands of others`, WITH_REPLICAS, async world => {
+      const [a, owner] = await world.cluster(2)
+      const [key = '', other = ''] = owner.ownKeys
+      await a.set([key, other])
+      const wake = owner.block()
+      const deliver = late === 'letter' ? a.holdLetters(TOUCH) : wake
+      if (late === 'letter') void world.wait(MOMENT).then(wake)
+      await a.group.touch(key, { ttl: 2 * HOUR })
+      await a.group.set(key, world.database.read(key), { ttl: 2_000 })
+      await Promise.all(Array.from({ length: 4_200 }, () => a.group.touch(other, { ttl: 2 * HOUR })))
+      deliver()
+      await world.wait(4_000)
+      expect(await a.group.get(key)).to.equal(undefined)
+    })
+  }
 
   scripted('the sets of a client-only member go through another owner', SESSIONS, async world => {
     const [a, blocked] = await world.cluster(2)

@@ -6,10 +6,10 @@
 import { GroupNotFoundError } from '../../base/errors.ts'
 import { isValidKey } from '../../base/validation.ts'
 import { whenSettled, within } from '../../util/clock.ts'
-import { dropOldest } from '../../util/limits.ts'
 import { RETRY } from '../../util/patience.ts'
 import { retry } from '../../util/retry.ts'
 import { INVALIDATION_TIMEOUT } from '../../util/time-windows.ts'
+import { DecidedTouches } from './decided-touches.ts'
 import { SubjectIndex, type Subject } from './subjects.ts'
 import type { Backlog } from '../../base/backlog.ts'
 import type { Ticket } from '../../base/removal.ts'
@@ -24,9 +24,6 @@ import type { OwnerRequests } from './owner-requests.ts'
 import type { WriteParts } from './pending-set.ts'
 import type { SetOwner } from './set-owner.ts'
 import type { Caller } from './write-calls.ts'
-
-/** The most touches that an owner remembers, so that it does not apply one from both the stream and the mailbox. */
-const MAX_APPLIED = 4_096
 
 interface Wanted extends Pick<Touch, 'group' | 'key' | 'ttl'> {
   /** Returns the key, or its variant if another version of the code has made the key's value. */
@@ -49,12 +46,16 @@ export class Toucher {
   readonly #parts: ToucherParts
   /** The touches in progress that no set of this process has followed. */
   readonly #open = new SubjectIndex<Wanted>()
-  /** The latest touches that have extended a value here. */
-  readonly #applied = new Set<Ticket>()
+  readonly #decided: DecidedTouches
 
   constructor (ports: Ports, parts: ToucherParts) {
     this.#ports = ports
     this.#parts = parts
+    this.#decided = new DecidedTouches(ports.awake)
+  }
+
+  stop (): void {
+    this.#decided.clear()
   }
 
   /**
@@ -129,16 +130,16 @@ export class Toucher {
   }
 
   /**
-   * Applies a touch from the mailbox, which has extended the replica already. The same touch is on the stream too, and
-   * must not change the lifetime of a later value. After a long block, the read fence is still closed.
+   * Applies a touch from the mailbox, which has extended the replica already. After a long block, the read fence is
+   * still closed.
    *
    * @param age - milliseconds since the touch has arrived
    */
   onLetter ({ ticket, group, key, ttl }: Touch, age: number): void {
-    if (this.#applied.has(ticket)) return
+    if (this.#outcomeOf(ticket) !== undefined) return
     const outcome = this.#ports.groups.get(group)?.extend(key, Math.max(0, ttl - age))
     // only the request on the stream can shorten a lifetime
-    if (typeof outcome !== 'object') dropOldest(this.#applied.add(ticket), MAX_APPLIED)
+    if (typeof outcome !== 'object') this.#decided.add(ticket, 'extended')
   }
 
   /** Answers a TOUCH. @throws GroupNotFoundError; Error if its sender should try again */
@@ -153,9 +154,8 @@ export class Toucher {
       ? fence.resync()
       : meet(from.peer) ?? catchUp.beforeValuesOf(from.peer)
     if (preparing !== undefined) await preparing
-    // an earlier attempt has shortened the lifetime, and its answer was lost
-    if (removalLog.has(ticket)) return 'shortened'
-    if (this.#applied.has(ticket)) return 'extended'
+    const earlier = this.#outcomeOf(ticket)
+    if (earlier !== undefined) return earlier
     const ownerId = this.#ownerOf(touch)
     if (ownerId !== view.self) {
       if (touch.isForwarded) throw new Error('the key has just got another owner')
@@ -169,16 +169,22 @@ export class Toucher {
       const lastWrite = removalLog.lastOf(touch.group, key)
       const found = await group.takeOver(key)
       // a set that has followed on the stream keeps its own lifetime
-      if (found === 'owned' && removalLog.lastOf(touch.group, key) !== lastWrite) return 'skipped'
+      const isReplaced = found === 'owned' && removalLog.lastOf(touch.group, key) !== lastWrite
+      if (isReplaced) return this.#decided.add(ticket, 'skipped')
       if (found === 'moving' || this.#ownerOf(touch) !== view.self) throw new Error('the value is moving')
-      return found === 'owned' ? this.serve(from, touch) : 'absent'
+      return found === 'owned' ? this.serve(from, touch) : this.#decided.add(ticket, 'absent')
     }
-    if (outcome === 'extended') dropOldest(this.#applied.add(ticket), MAX_APPLIED)
+    if (outcome === 'extended') this.#decided.add(ticket, outcome)
     const replicating: Promise<unknown> = outcome === 'extended'
       ? group.transfer.replicated(key, new Map(), () => {})
       : owner.store(from, { ticket, hop: 'forwarded', newValue: outcome }, () => {})
     await within(awake, touch.patience, replicating, () => {})
     return outcome === 'extended' ? outcome : 'shortened'
+  }
+
+  /** How this member has decided a touch that has come before. One that has shortened a lifetime is logged as a set. */
+  #outcomeOf (ticket: Ticket): Touched | undefined {
+    return this.#parts.removalLog.has(ticket) ? 'shortened' : this.#decided.get(ticket)
   }
 
   #ownerOf ({ group, key }: Touch): string {
