@@ -15,13 +15,15 @@ import type { Warn } from '../util/warnings.ts'
 export function removalsOfTags (what: string, group: string, tags: unknown, warn: Warn): Removal[] {
   if (!Array.isArray(tags)) refuseKey(what, 'an array of strings', tags)
   const distinct = new Set<unknown>()
-  const check = (tag: unknown): string => tagOption(`a tag in ${what}`, tag)
+  const name = `a tag in ${what}`
   for (const tag of tags) {
-    if (typeof tag !== 'string') check(tag)
+    if (typeof tag !== 'string') tagOption(name, tag)
     if (distinct.size <= MAX_REMOVED_TAGS) distinct.add(tag)
   }
-  if (distinct.size <= MAX_REMOVED_TAGS) return Array.from(distinct, tag => ({ kind: 'tag', group, tag: check(tag) }))
-  return clearingInstead(tags.length, [group], warn)
+  if (distinct.size > MAX_REMOVED_TAGS) return clearingInstead(tags.length, [group], warn)
+  const removals: Removal[] = []
+  for (const tag of distinct) removals.push({ kind: 'tag', group, tag: tagOption(name, tag) })
+  return removals
 }
 
 /** The same limit for the removals that a write scope has collected from many calls. */

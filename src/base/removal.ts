@@ -146,3 +146,8 @@ export interface NewValue extends ValueName {
 export function removalOf ({ group, key }: NewValue): KeyRemoval {
   return { kind: 'keys', group, keys: [key] }
 }
+
+/** Leaves out the removals whose {@link idOf} is that of another. */
+export function distinctRemovals (removals: readonly Removal[]): readonly Removal[] {
+  return removals.length < 2 ? removals : [...new Map(removals.map(removal => [idOf(removal), removal])).values()]
+}

@@ -189,8 +189,10 @@ export class Network {
   holders (unless?: (id: string) => boolean): ReadonlyMap<string, number> {
     const now = this.init.clock.now()
     const holders = new Map<string, number>()
-    for (const peer of this.pruneActive()) {
-      if (unless?.(peer.id) !== true && peer.notifiedUntil > now) holders.set(peer.id, peer.notifiedUntil)
+    for (const peer of this.active) {
+      if (unless?.(peer.id) === true) continue
+      if (peer.notifiedUntil > now) holders.set(peer.id, peer.notifiedUntil)
+      else if (peer.silentSince !== undefined) this.active.delete(peer)
     }
     return holders
   }

@@ -2,6 +2,7 @@
 
 import { hash32 } from '../../ring/hash-ring.ts'
 import { FIRST_BAR, LIFT, type BarRequest, type LiftRequest } from '../../rpc/messages/invalidation.ts'
+import { hashesOf } from './machine.ts'
 import type { Line } from '../../rpc/mail/line.ts'
 import type { Ports } from '../ports.ts'
 
@@ -24,7 +25,7 @@ export class BarLetters {
     if (theirs.line !== undefined) this.#barred.getOrInsertComputed(theirs.line, () => new Set()).add(request.id)
     const status = await theirs.mail(FIRST_BAR, request)
     const covered = new Set([hash32(view.self), ...request.covered])
-    return () => mailbox.runningPeersOf(status).map(peer => hash32(peer)).filter(hash => !covered.has(hash))
+    return () => hashesOf(mailbox.runningPeersOf(status)).filter(hash => !covered.has(hash))
   }
 
   /**

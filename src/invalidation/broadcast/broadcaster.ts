@@ -1,6 +1,5 @@
 // Connects the state machine of the broadcast to the network, and decides which member leads a removal.
 
-import { hash32 } from '../../ring/hash-ring.ts'
 import {
   BAR, EASE, FIRST_BAR, LIFT, SUBMIT, type BarRequest, type BroadcastEnd, type Submission
 } from '../../rpc/messages/invalidation.ts'
@@ -15,7 +14,7 @@ import { BarLetters } from './bar-letters.ts'
 import { Delivery, type Courier } from './delivery.ts'
 import { gathering, type Submit } from './gatherer.ts'
 import { Leader, type Confirm } from './leader.ts'
-import { Machine, isOfKeys, type Host, type RequestOrigin } from './machine.ts'
+import { Machine, hashesOf, isOfKeys, type Host, type RequestOrigin } from './machine.ts'
 import { LeaderStalledError, Submitter } from './submitter.ts'
 import { Takeover } from './takeover.ts'
 import type { Answerers } from '../../rpc/answering/answerers.ts'
@@ -289,7 +288,10 @@ export class Broadcaster {
   /** Returns the other members that are asked to lead, in that order. */
   #chooseLeaders (submission: Submission): string[] {
     const { view, network, ownsNothing } = this.#ports
-    if (!view.isClient(view.self)) return [this.#chooseLeader(submission)].filter(id => id !== view.self)
+    if (!view.isClient(view.self)) {
+      const leader = this.#chooseLeader(submission)
+      return leader === view.self ? [] : [leader]
+    }
     const owners = view.peers().filter(id => !ownsNothing(id) && !network.peer(id).isGone).sort()
     const isAsked = (id: string): number => Number(network.peer(id).isAsked)
     return owners.sort((a, b) => isAsked(b) - isAsked(a)).slice(0, MAX_LEADERS)
@@ -333,7 +335,7 @@ export class Broadcaster {
     const { view } = this.#ports
     let short = this.#forClients.get(request)
     if (short === undefined) {
-      const clients = new Set(view.notifiedPeers().filter(id => view.isClient(id)).map(id => hash32(id)))
+      const clients = new Set(hashesOf(view.notifiedPeers().filter(id => view.isClient(id))))
       this.#forClients.set(request, short = { ...request, covered: request.covered.filter(hash => !clients.has(hash)) })
     }
     return short

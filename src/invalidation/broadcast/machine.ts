@@ -57,7 +57,7 @@ export interface BarRound {
   /** By receiver, the hashes of the peers that it has named, if any. */
   readonly uncovered: Map<string, readonly number[]>
   hasSilent: boolean
-  readonly onEnd: () => void
+  readonly onEnd: (round: BarRound) => void
 }
 
 /**
@@ -103,8 +103,8 @@ export class Machine {
   ): Broadcast {
     const { self, peers } = this.#host
     const broadcast = this.open(id, removals, undefined)
-    const asked = peers().filter(peer => !applied.includes(peer))
-    this.#notify(broadcast, asked, self, [self, ...applied].map(peer => hash32(peer)), () => {
+    const asked = applied.length === 0 ? peers() : peers().filter(peer => !applied.includes(peer))
+    this.#notify(broadcast, asked, self, hashesOf([self, ...applied]), () => {
       if (broadcast.state === 'open') this.#end(broadcast, 'complete')
       onEnd(broadcast)
     })
@@ -155,7 +155,7 @@ export class Machine {
         (!notified.has(peer) || notified.get(peer) === from.peer))
     // name the peers instead of notifying them. Otherwise every member would notify a newcomer that the leader has
     // missed
-    if (isFirst && !rest.every(isGone)) acknowledge(rest.map(peer => hash32(peer)))
+    if (rest.length === 0 || (isFirst && !rest.every(isGone))) acknowledge(hashesOf(rest))
     else this.#notify(broadcast, rest, from.peer, covered, () => { acknowledge([]) })
   }
 
@@ -167,7 +167,7 @@ export class Machine {
     if (!round.awaited.delete(peer)) return
     round.hasSilent ||= answer === 'silent'
     if (typeof answer !== 'string' && answer.length > 0) round.uncovered.set(peer, answer)
-    if (round.awaited.size === 0) round.onEnd()
+    if (round.awaited.size === 0) round.onEnd(round)
   }
 
   /** Does this member's part in the second round. A leader calls this to cancel its broadcast. */
@@ -211,21 +211,20 @@ export class Machine {
       const awaited = new Set(asked.filter(mayKeepValues))
       // a peer may have taken a lease, or have restarted, and then the members that know of that must wait for it
       const named = [...new Set([...asked, ...acknowledged])].filter(peer => mayKeepValues(peer) && !isGone(peer))
-      const request = { id, removals, covered: [...covered, ...named.map(peer => hash32(peer))] }
-      const onAnswered = (): void => { goOn(round) }
+      const request = { id, removals, covered: [...covered, ...hashesOf(named)] }
       const round: BarRound = {
-        broadcast, request, isFirst, asked, awaited, uncovered: new Map(), hasSilent: false, onEnd: onAnswered
+        broadcast, request, isFirst, asked, awaited, uncovered: new Map(), hasSilent: false, onEnd: goOn
       }
       for (const peer of asked) notified.set(peer, waiter)
       if (asked.length > 0) deliver(round)
       if (awaited.size === 0) goOn(round)
     }
     const goOn = ({ uncovered, hasSilent }: BarRound): void => {
-      const missed = new Set([...uncovered.values()].flat())
-      if (broadcast.state !== 'open' || (!hasSilent && missed.size === 0)) {
+      if (broadcast.state !== 'open' || (!hasSilent && uncovered.size === 0)) {
         for (const [peer, waits] of notified) if (waits === waiter) notified.set(peer, undefined)
         return onEnd()
       }
+      const missed = new Set([...uncovered.values()].flat())
       for (const hash of missed) reported.add(hash)
       const known = peers().filter(peer => missed.has(hash32(peer)) && !isGone(peer))
       if (hasSilent) ask([...acknowledged], false)
@@ -257,6 +256,13 @@ export class Machine {
     for (const peer of acknowledged) this.#host.lift(peer, { id, outcome })
     if (outcome === 'complete') this.broadcasts.delete(id)
   }
+}
+
+/** The names by which messages refer to peers. */
+export function hashesOf (peers: Iterable<string>): number[] {
+  const hashes: number[] = []
+  for (const peer of peers) hashes.push(hash32(peer))
+  return hashes
 }
 
 /** Whether the removals of a broadcast are of keys: either all of them are, or none is. */

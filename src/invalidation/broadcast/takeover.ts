@@ -1,10 +1,9 @@
 // Finishes the broadcasts that their leaders will not finish. Bars never expire, so without a takeover they would stay
 // raised forever.
 
-import { hash32 } from '../../ring/hash-ring.ts'
 import { TICK } from '../../util/patience.ts'
 import { INVALIDATION_TIMEOUT } from '../../util/time-windows.ts'
-import { barsResults, repetitionOf, type Broadcast, type Host, type Machine } from './machine.ts'
+import { barsResults, hashesOf, repetitionOf, type Broadcast, type Host, type Machine } from './machine.ts'
 import type { Announced } from '../../base/removal.ts'
 import type { Timer } from '../../util/clock.ts'
 import type { Ports } from '../ports.ts'
@@ -50,7 +49,7 @@ export class Takeover {
   checkLater (): void {
     const { view, awake, random } = this.#ports
     if (this.#timer !== undefined || !view.isOpen) return
-    const owners = view.peers().filter(id => !view.isClient(id))
+    const owners = view.otherOwners()
     this.#timer = awake.setTimeout(() => {
       this.#timer = undefined
       if (this.#parts.isCurrent()) this.#check()
@@ -103,7 +102,7 @@ export class Takeover {
    */
   #onStall (leader: string): void {
     const { machine, peers } = this.#parts
-    const known = new Set([this.#ports.view.self, ...peers()].map(peer => hash32(peer)))
+    const known = new Set(hashesOf([this.#ports.view.self, ...peers()]))
     this.#watched.delete(leader)
     for (const broadcast of machine.broadcasts.values()) {
       const { source, state } = broadcast

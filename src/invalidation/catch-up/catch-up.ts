@@ -123,12 +123,7 @@ export class CatchUp {
    * 3. Another member reports that set as a missed removal, and this node drops the value.
    */
   get isComplete (): boolean {
-    return this.#owners.every(id => this.#caughtUp.has(id))
-  }
-
-  get #owners (): string[] {
-    const { view } = this.#ports
-    return view.peers().filter(id => !view.isClient(id))
+    return this.#ports.view.otherOwners().every(id => this.#caughtUp.has(id))
   }
 
   /** Whether a peer has reported which removals this node missed. */
@@ -147,7 +142,7 @@ export class CatchUp {
   }
 
   /** Resolves when this node has caught up with these members, they fail to answer, or ANSWER_TIME has passed. */
-  async syncAllOrDrop (ids = this.#owners): Promise<void> {
+  async syncAllOrDrop (ids = this.#ports.view.otherOwners()): Promise<void> {
     const asked = ids.filter(id => !this.#caughtUp.has(id)).map(id => this.syncOrDrop(id))
     if (asked.length > 0) await within(this.#ports.awake, ANSWER_TIME, Promise.allSettled(asked), () => {})
   }

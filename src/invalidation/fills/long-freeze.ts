@@ -63,7 +63,7 @@ export class LongFreezeCheck {
       this.#absence = undefined
       return
     }
-    const [frozenAt, owners] = [now - elapsed, this.#owners]
+    const [frozenAt, owners] = [now - elapsed, this.#ports.view.otherOwners()]
     const absence = this.#absence ??= {
       since: frozenAt, checked: { at: frozenAt, ids: [...owners, ...resync.ownersLostSince(frozenAt)] }
     }
@@ -80,18 +80,13 @@ export class LongFreezeCheck {
     }))
   }
 
-  get #owners (): string[] {
-    const { view } = this.#ports
-    return view.peers().filter(id => !view.isClient(id))
-  }
-
   /** Asks the owners until all say that this process is a member, or it is frozen again. Never rejects. */
   async #endAbsence (wokenAt: number): Promise<void> {
     const { view, network, clock, awake, log } = this.#ports
     const deadline = awake.now() + REJOIN_TIME
     const isLatest = (): boolean => this.#wokenAt === wokenAt
     const ask = async (): Promise<KnownOwners> => {
-      const known = { at: clock.now(), ids: this.#owners }
+      const known = { at: clock.now(), ids: this.#ports.view.otherOwners() }
       const answers = await Promise.all(known.ids.map(id =>
         network.peer(id).call(IS_MEMBER, undefined, { timeout: CATCH_UP_TIMEOUT })))
       if (answers.includes(false)) throw new Error('an owner has declared this process dead')
@@ -111,7 +106,7 @@ export class LongFreezeCheck {
   async #catchUpWithAll (known: KnownOwners): Promise<void> {
     const reports: OwnerReport[] = []
     const asked = new Set([hash32(this.#ports.view.self)])
-    let named = [...known.ids, ...this.#owners].map(id => hash32(id))
+    let named = [...known.ids, ...this.#ports.view.otherOwners()].map(id => hash32(id))
     while (named.length > 0) {
       const hashes = named.filter(hash => !asked.has(hash) && asked.add(hash))
       const round = await Promise.all(hashes.map(hash => this.#ask(hash, known)))
@@ -139,7 +134,8 @@ export class LongFreezeCheck {
   #ask (hash: number, known: KnownOwners): Promise<OwnerReport> {
     const { view, network, clock, awake } = this.#ports
     const begin = awake.now()
-    const find = (): string | undefined => [...known.ids, ...this.#owners].find(id => hash32(id) === hash)
+    const find = (): string | undefined =>
+      [...known.ids, ...this.#ports.view.otherOwners()].find(id => hash32(id) === hash)
     const ask = async (): Promise<OwnerReport> => {
       const id = find()
       if (id === undefined) throw new Error('an owner has joined that this process has not met')

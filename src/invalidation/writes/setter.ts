@@ -58,7 +58,8 @@ export class Setter {
   }
 
   /**
-   * Has a value stored. If that fails, the set's ticket is still broadcast. Otherwise a value is lost:
+   * Has a value stored. Resolves with the owner's answer, or earlier if the owner reports that only the replica is
+   * missing. If the set fails, its ticket is still broadcast. Otherwise a value is lost:
    * 1. The request waits at a frozen owner, and the set fails.
    * 2. The key is set at the next owner.
    * 3. The first owner wakes. Nobody has heard the ticket, so the request drops the newer value.
@@ -66,37 +67,29 @@ export class Setter {
    * @param isWanted - false once the set has been stored or discarded
    * @throws OwnerUnreachableError; if the cause is that large packets are lost, the old value is removed first
    */
-  async store (
+  store (
     announced: Announced, newValue: NewValue, callers: readonly Caller[], isWanted: () => boolean
   ): Promise<Stored> {
-    const { broadcaster, completer } = this.#parts
-    const setting: Setting = { ticket: announced.ticket, newValue, hop: 'owner' }
-    try {
-      return await this.#untilStored(setting, callers, isWanted)
-    } catch (err) {
+    const { broadcaster, completer, gate } = this.#parts
+    const { ticket } = announced
+    const { promise, resolve, reject } = Promise.withResolvers<Stored>()
+    let replicating: PromiseWithResolvers<StoreOutcome> | undefined
+    const onReplicating = (owner: string): void => {
+      resolve({ owner, outcome: (replicating ??= Promise.withResolvers()).promise })
+    }
+    const onFailure = async (err: Error): Promise<void> => {
+      if (replicating !== undefined) return replicating.resolve('lost')
       if (!isWanted() || !this.#ports.view.isOpen) throw err
-      if ((err as Error).cause instanceof LargePacketsLostError) await completer.complete([announced], callers)
+      if (err.cause instanceof LargePacketsLostError) await completer.complete([announced], callers)
       else void broadcaster.passOn([announced])
       throw err
     }
-  }
-
-  /** Resolves with the owner's answer, or earlier if the owner reports that only the replica is missing. */
-  #untilStored (setting: Setting, callers: readonly Caller[], isWanted: () => boolean): Promise<Stored> {
-    return new Promise((resolve, reject) => {
-      let replicating: PromiseWithResolvers<StoreOutcome> | undefined
-      const onReplicating = (owner: string): void => {
-        resolve({ owner, outcome: (replicating ??= Promise.withResolvers()).promise })
-      }
-      const store = (): Promise<Stored> => this.#store(setting, callers, isWanted)
-      this.#parts.gate.sending(setting.ticket, { isAwaited: isWanted, onReplicating }, store).then(stored => {
-        if (replicating === undefined) resolve(stored)
-        else replicating.resolve(stored.outcome)
-      }, (err: OwnerUnreachableError) => {
-        if (replicating === undefined) reject(err)
-        else replicating.resolve('lost')
-      })
-    })
+    const store = (): Promise<Stored> => this.#store({ ticket, newValue, hop: 'owner' }, callers, isWanted)
+    gate.sending(ticket, { isAwaited: isWanted, onReplicating }, store).then(stored => {
+      if (replicating === undefined) resolve(stored)
+      else replicating.resolve(stored.outcome)
+    }, (err: Error) => { onFailure(err).catch(reject) })
+    return promise
   }
 
   /** An owner that is gone, or lacks the group, holds nothing, so the next in line is asked at once. */

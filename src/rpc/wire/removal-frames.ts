@@ -6,11 +6,15 @@ import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../../util/constants.ts'
 /** Counts the UTF-16 code units of a removal's names. A short one counts for more, which limits their number. */
 export function weightOf (removal: Removal): number {
   const least = MAX_BATCH_UNITS / MAX_BATCH_KEYS
-  return namesOf(removal).reduce((sum, name) => sum + Math.max(least, removal.group.length + name.length), 0)
+  let weight = 0
+  for (const name of namesOf(removal)) weight += Math.max(least, removal.group.length + name.length)
+  return weight
 }
 
 export function weightOfAll (removals: readonly Announced[]): number {
-  return removals.reduce((sum, { removal }) => sum + weightOf(removal), 0)
+  let weight = 0
+  for (const { removal } of removals) weight += weightOf(removal)
+  return weight
 }
 
 /** Splits a list into parts that each fit into a frame. */

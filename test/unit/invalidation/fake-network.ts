@@ -54,6 +54,7 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
   get (): undefined {}
   has (id: string): boolean { return this.ring.includes(id) }
   peers (): string[] { return this.ring.filter(id => id !== this.self) }
+  otherOwners (): string[] { return this.peers() }
   notifiedPeers (): string[] { return this.peers() }
   isPeer (): boolean { return true }
   isEnabled (): boolean { return true }
