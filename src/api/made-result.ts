@@ -1,8 +1,9 @@
 // A result that an integration makes and stores itself, as `wrap()` does. Like that of a load, it belongs to the version
 // of its code, and ends with all that it has read.
 
+import { keyDependency } from '../base/dependencies.ts'
 import { LoadError } from '../base/errors.ts'
-import { withReads } from '../base/failure-reads.ts'
+import { readsOf, withReads } from '../base/failure-reads.ts'
 import { Dependencies, currentDependencies, recording } from '../group/tags/dependencies.ts'
 import { BRIEF_TTL } from '../group/tags/lifetime.ts'
 import { tagsOfLoaded } from '../group/tags/limit.ts'
@@ -54,6 +55,13 @@ export class MadeResult<V = unknown> implements Disposable {
     const { flightLog, name } = this.#group
     const tags = this.#allTags([], undefined)
     return tags !== undefined && flightLog.judge(name, tags, this.#position) === undefined
+  }
+
+  /** Whether the run has failed, and a write of its key or of what it has read may have ended the cause. */
+  get isFailureOutdated (): boolean {
+    const { flightLog, name } = this.#group
+    const tags = [...readsOf(this.#failure) ?? [], keyDependency(name, this.#key)]
+    return this.#failure !== undefined && flightLog.judge(name, tags, this.#position) !== undefined
   }
 
   /** Adds the result's dependencies to the tags that it is stored with, and shortens its ttl to that of its sources. */

@@ -46,6 +46,26 @@ describe('a result of wrap()', () => {
     'a key': ({ price }) => price.remove()
   }
 
+  const WRITES: Record<string, (member: Member) => Promise<unknown>> = {
+    ...REMOVALS, 'its own key': ({ pages }) => pages.delete('k'), nothing: ({ cache }) => cache.removeByTag('other')
+  }
+  for (const [what, write] of Object.entries(WRITES)) {
+    const isShared = what === 'nothing'
+    it(`that fails is ${isShared ? '' : 'not '}the outcome for a caller that follows the removal of ${what}`, async () => {
+      const { shop, a, b } = await startShop()
+      const failing = Promise.withResolvers<void>()
+      shop.beforeReturn = () => failing.promise
+      const first = a.page('k')
+      await sleep(100)
+      shop.beforeReturn = async () => {}
+      await write(b)
+      const outcomes = Promise.allSettled([first, a.page('k')])
+      await sleep(100)
+      failing.reject(new Error('not found'))
+      expect((await outcomes).map(({ status }) => status)).to.eql(['rejected', isShared ? 'rejected' : 'fulfilled'])
+    })
+  }
+
   for (const [what, remove] of Object.entries(REMOVALS)) {
     for (const run of ['first run', 'refresh']) {
       for (const when of ['after', 'during']) {
