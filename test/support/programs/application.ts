@@ -2,9 +2,11 @@
 // Its methods make a call of the public API, and record it in the history.
 
 import { MIN_PACKED } from '../../../src/base/packed-tags.ts'
+import { Keyv } from 'keyv'
 import { sleep } from '../virtual-time.ts'
-import { PAGES, tenants, transactions, type PageName } from './pages.ts'
+import { PAGES, PAGE_TTL, tenants, transactions, type PageName } from './pages.ts'
 import type { Group, GroupOptions, Memoized, SetOptions, StandaloneGroupcache } from '../../../src/index.ts'
+import type { Build } from './build.ts'
 import type { Call, History, Result } from './history.ts'
 import type { Read, Transaction, Value, Write } from './model.ts'
 
@@ -26,6 +28,7 @@ export type Id = number | string
 
 export interface ApplicationInit {
   readonly cache: StandaloneGroupcache
+  readonly keyvAdapter: Build['keyvAdapter']
   readonly history: History
   readonly setup: Setup
   readonly release: string
@@ -41,8 +44,10 @@ export const ANY_TAG = 'any tag'
 /** With these, the tags of a row are stored and sent packed. */
 const UNUSED_TAGS = Array.from({ length: MIN_PACKED }, (_, i) => `unused:${i}`)
 
+/** Milliseconds after its start within which a process has met the others. */
+export const JOIN_TIME = 1_500
+
 const ROW_TTL = 60_000
-const PAGE_TTL = 3_600_000
 /** The most milliseconds that a query takes. */
 const QUERY_TIME = 12
 
@@ -62,7 +67,7 @@ export class Application {
   /** A build that refuses an option fails only the programs that use the function. */
   readonly #pages = new Map<PageName, () => Memoized<[], Result>>()
 
-  constructor ({ cache, history, setup, release, isScript, deleted }: ApplicationInit) {
+  constructor ({ cache, keyvAdapter, history, setup, release, isScript, deleted }: ApplicationInit) {
     this.cache = cache
     this.history = history
     this.setup = setup
@@ -79,7 +84,7 @@ export class Application {
       this.#memoizedRow = cache.memoize('row', (id: Id) => this.#query(id), { ...options, ...tags, context: 'none' })
     }
     this.rows = this.#memoizedRow?.group ?? cache.group<Result>('row', { ...options, ...this.#loader() })
-    for (const name of Object.keys(PAGES) as PageName[]) this.#definePage(name)
+    for (const name of Object.keys(PAGES) as PageName[]) this.#definePage(name, keyvAdapter)
   }
 
   key (id: Id): string {
@@ -240,8 +245,9 @@ export class Application {
     return this.#run(this.#rowCall(id), value => { value.hasFailed = this.deleted.has(String(id)) })
   }
 
-  #definePage (name: PageName): void {
-    const { before, read, fails, shape, via, backsOff, isUncached, options = { context: 'none' } } = PAGES[name]
+  #definePage (name: PageName, { KeyvGroupcache, wrap }: Build['keyvAdapter']): void {
+    const { before, read, fails, shape, via, backsOff, isUncached, isWrapped } = PAGES[name]
+    const { options = { context: 'none' } } = PAGES[name]
     const render = async (): Promise<Result> => {
       const result = await this.#run(this.#pageCall(name), async value => {
         if (isUncached === true) value.isKept = false
@@ -254,7 +260,10 @@ export class Application {
       return shape?.make(result) ?? result
     }
     try {
-      const page = this.cache.memoize(name, via?.wrap(render) ?? render, { ttl: PAGE_TTL, ...options })
+      const keyv = isWrapped === true ? new Keyv({ store: new KeyvGroupcache(this.cache, { group: name }) }) : undefined
+      const page = keyv === undefined
+        ? this.cache.memoize(name, via?.wrap(render) ?? render, { ttl: PAGE_TTL, ...options })
+        : () => wrap(keyv, name, render, { ttl: PAGE_TTL, ...options })
       this.#pages.set(name, () => page as Memoized<[], Result>)
     } catch (err) {
       this.#pages.set(name, () => { throw err })
@@ -269,6 +278,7 @@ export class Application {
     if (this.hasJoined && !this.hasEnded && !(transaction !== undefined && this.setup.hasTags)) {
       history.expectRun(call, transaction)
     }
+    if (!this.hasJoined) history.expectCollision(call, JOIN_TIME)
     const value = history.beginRun(call, transaction)
     const result = history.resultOf(value)
     const where = transaction === undefined ? '' : ' in the transaction'

@@ -7,6 +7,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { buildReleased } from '../released.ts'
 import type { buildStandalone } from '../../../src/api/standalone-node.ts'
 import type { bootstrap } from '../../../src/discovery/bootstrap.ts'
+import type * as keyvAdapter from '../../../src/integrations/keyv/index.ts'
 import type { MemoryNetwork } from '../../../src/integrations/testing/memory-network.ts'
 import type { networkTransport } from '../../../src/integrations/testing/transport.ts'
 import type { Clock } from '../../../src/util/clock.ts'
@@ -25,6 +26,7 @@ export type Limits = Partial<Record<keyof typeof SMALL_LIMITS, number>>
 export interface Build {
   buildStandalone: typeof buildStandalone
   bootstrap: typeof bootstrap
+  keyvAdapter: typeof keyvAdapter
   MemoryNetwork: typeof MemoryNetwork
   networkTransport: typeof networkTransport
   systemClock: Clock
@@ -38,6 +40,7 @@ const ENTRY = `
   export { buildStandalone } from './src/api/standalone-node.ts'
   export { INIT_OPTIONS } from './src/api/settings.ts'
   export { bootstrap } from './src/discovery/bootstrap.ts'
+  export * as keyvAdapter from './src/integrations/keyv/index.ts'
   export { MemoryNetwork } from './src/integrations/testing/memory-network.ts'
   export { networkTransport } from './src/integrations/testing/transport.ts'
   export { systemClock } from './src/util/clock.ts'

@@ -2,7 +2,9 @@
 
 import { systemClock } from '../../../src/util/clock.ts'
 import { Lifetime } from './lifetime.ts'
-import { EVERYTHING, faultOfResult, isOverlooked, type Absence, type Read, type Value, type Write } from './model.ts'
+import {
+  EVERYTHING, faultOfResult, isOverlooked, servesRelease, sourcesOf, type Absence, type Read, type Value, type Write
+} from './model.ts'
 
 /** What the functions of a program return, and its sets store: the number of a value of the model. */
 export interface Result { readonly serial: number }
@@ -73,9 +75,11 @@ export class History {
   /** Records that a touch may have given the values of a call a new lifetime. */
   touch (read: Read, ttl: number, hasFound: boolean): void {
     const isAlone = this.#writes.filter(write => write.resolvedAt > read.begunAt).length === 1
-    for (const { lifetime, storedBy, setBy, inPlaceAt } of this.#servable(read)) {
+    // of several values that may be cached, the touch has found only one
+    const values = this.#servable(read)
+    for (const { lifetime, storedBy, setBy, inPlaceAt } of values) {
       const wasThere = setBy === undefined ? storedBy < read.time : inPlaceAt < read.begunAt
-      lifetime.touch(read.time, this.time, ttl, hasFound && isAlone && wasThere)
+      lifetime.touch(read.time, this.time, ttl, hasFound && isAlone && wasThere && values.length === 1)
     }
   }
 
@@ -113,6 +117,20 @@ export class History {
   /** Records that any value may be lost from now on, until the returned write is ended. */
   beginLoss (spares: Write['spares'] = () => false): Write {
     return this.beginWrite({ name: EVERYTHING, isOptional: true, spares })
+  }
+
+  /**
+   * Records a run in a process that has not met the others. Of two results under one key, a hand-over keeps one.
+   * @param within - milliseconds after which the hand-over has ended
+   */
+  expectCollision ({ call, names: [name = EVERYTHING], release }: Call, within: number): void {
+    if (this.#values.every(value => servesRelease(value, { release }))) return
+    const loss = this.beginWrite({
+      name,
+      isOptional: true,
+      spares: value => value.call !== call || sourcesOf(value).every(source => servesRelease(source, { release }))
+    })
+    setTimeout(() => { this.endWrite(loss) }, within)
   }
 
   /** Whether a write with this name has been called. */

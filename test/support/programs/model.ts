@@ -109,11 +109,11 @@ export function isOverlooked (absence: Absence, value: Value, writes: readonly W
 }
 
 /** The value, and all that it was built from. */
-function sourcesOf (value: Value): Value[] {
+export function sourcesOf (value: Value): Value[] {
   return [value, ...value.parts.flatMap(sourcesOf)]
 }
 
-export function servesRelease ({ release }: Value, read: Read): boolean {
+export function servesRelease ({ release }: Value, read: Pick<Read, 'release'>): boolean {
   return release === undefined || read.release === undefined || release === read.release
 }
 

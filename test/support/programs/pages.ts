@@ -1,4 +1,4 @@
-// The memoized functions of the application that are built from its rows.
+// The cached functions of the application that are built from its rows.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Application } from './application.ts'
@@ -11,11 +11,13 @@ export interface Page {
   /** Returns the values that the function has read. It fails if one of them has, unless `fails` says otherwise. */
   readonly read: (app: Application) => Array<Promise<Value>>
   readonly fails?: (parts: Value[], app: Application) => boolean
-  /** Options for `memoize`. @default `context: 'none'`, because transactions are an async context */
+  /** The `wrap()` of a Keyv caches it, instead of `memoize`. */
+  readonly isWrapped?: boolean
+  /** Options for `memoize` or `wrap()`. @default `context: 'none'`, because transactions are an async context */
   readonly options?: object
   /** Its result depends on the tenant in its async context. */
   readonly isPerTenant?: boolean
-  /** The cache cannot vouch for the call, and stores nothing. */
+  /** Any call may run the function, for example because the cache cannot vouch for the call. */
   readonly isUncached?: boolean
   /** How the tenant reaches the function, if not through the async context. */
   readonly via?: {
@@ -32,6 +34,7 @@ export interface Page {
 export const transactions = new AsyncLocalStorage<Transaction>()
 export const tenants = new AsyncLocalStorage<string>()
 
+export const PAGE_TTL = 3_600_000
 export const MANY_IDS = Array.from({ length: 12 }, (_, id) => id)
 
 /** A class that no option lists. */
@@ -64,7 +67,7 @@ function showTyped (values: unknown[]): string {
 export type PageName =
   'page' | 'list' | 'site' | 'catalogue' | 'lookUp' | 'rate' | 'filler' | 'primer' | 'published' | 'guarded' |
   'invoices' | 'statement' | 'polled' | 'method' | 'search' | 'profile' | 'entity' | 'card' | 'agenda' | 'archive' |
-  'filtered' | 'dated'
+  'filtered' | 'dated' | 'wrapped' | 'refreshed'
 
 export const PAGES: Record<PageName, Page> = {
   page: { read: app => [app.row(7)] },
@@ -72,6 +75,14 @@ export const PAGES: Record<PageName, Page> = {
   site: { read: app => [app.page('page')] },
   catalogue: { read: app => MANY_IDS.map(id => app.row(id)) },
   archive: { read: app => [app.row(7)], options: { context: 'none', version: 1 } },
+  wrapped: { read: app => [app.row(7)], isWrapped: true },
+  // nearly each hit makes it again, in the background
+  refreshed: {
+    read: app => [app.row(7)],
+    isWrapped: true,
+    isUncached: true,
+    options: { context: 'none', refreshThreshold: PAGE_TTL - 10 }
+  },
   lookUp: { read: app => [app.get(7)] },
   // no write concerns it, so it is cached even inside one
   rate: {

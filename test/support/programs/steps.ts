@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { sleep } from '../virtual-time.ts'
 import { ANY_TAG, type Application, type Id, type Setup } from './application.ts'
 import { servesRelease, type Write } from './model.ts'
-import { MANY_IDS, tenants, type PageName } from './pages.ts'
+import { MANY_IDS, tenants, transactions, type PageName } from './pages.ts'
 import type { Request } from './request.ts'
 
 export interface Step {
@@ -40,6 +40,11 @@ function page (name: PageName, fits: Step['fits'] = always): Step {
 
 function pageOfTenant (name: PageName, tenant: string): Step {
   return { ...page(name), run: app => tenants.run(tenant, () => app.page(name)) }
+}
+
+/** Inside `cache.write`, such a `wrap()` may return a page from before the change. */
+function wrappedPage (name: PageName): Step {
+  return { ...page(name), run: app => transactions.exit(() => app.page(name)) }
 }
 
 function write (run: Step['run'], fits: Step['fits'] = always): Step {
@@ -115,6 +120,8 @@ export const STEPS = {
   'published()': page('published'),
   'entity()': page('entity'),
   'card()': page('card'),
+  'wrapped()': wrappedPage('wrapped'),
+  'refreshed()': wrappedPage('refreshed'),
   'dated()': page('dated'),
   'agenda()': page('agenda'),
   'archive()': page('archive'),

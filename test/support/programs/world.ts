@@ -3,7 +3,7 @@
 import { systemClock } from '../../../src/util/clock.ts'
 import { seeded } from '../seeds.ts'
 import { VirtualClock, sleep } from '../virtual-time.ts'
-import { Application } from './application.ts'
+import { Application, JOIN_TIME } from './application.ts'
 import { Fleet, type Member } from './fleet.ts'
 import { History } from './history.ts'
 import { VirtualLines } from './lines.ts'
@@ -40,8 +40,6 @@ const BLOCK_TIME = 150
 const STEP_TIMEOUT = 20_000
 /** Milliseconds after a crash within which the cluster has recovered. */
 const RECOVERY_TIME = 10_000
-/** Milliseconds after its start within which a process has met the others. */
-const JOIN_TIME = 1_500
 /** These reads follow each program, in every process, after those that the program itself has made. */
 const FINAL_READS: StepName[] = ['row(7)', "row('7')", 'page()']
 /** They are repeated after one of these times, in milliseconds, to see which values have expired. */
@@ -68,6 +66,7 @@ export async function runProgram (build: Build, program: Program): Promise<Outco
 }
 
 export class World {
+  readonly #build: Build
   readonly #program: Program
   readonly #history: History
   readonly #fleet: Fleet
@@ -81,6 +80,7 @@ export class World {
   #messages: number | undefined
 
   constructor (build: Build, clock: VirtualClock, program: Program, history: History) {
+    this.#build = build
     this.#program = program
     this.#history = history
     this.#fleet = new Fleet(build, clock, (from, to) => this.#onMessage(from, to))
@@ -220,7 +220,8 @@ export class World {
     const release = `r${this.#deploys}`
     const member = await this.#fleet.start({ release, ...name === 'client' && { weight: 0 } })
     const shared = { history: this.#history, setup: this.#program.setup, deleted: this.#deleted }
-    const app = new Application({ ...shared, cache: member.cache, release, isScript: name === 'script' })
+    const { keyvAdapter } = this.#build
+    const app = new Application({ ...shared, keyvAdapter, cache: member.cache, release, isScript: name === 'script' })
     const held = this.#program.fault?.is === 'held back' ? HOLD_TIME : 0
     if (this.#fleet.members.size > 1) this.#history.travelTime = 2 * LATENCY + held
     this.#history.ringChanges++
