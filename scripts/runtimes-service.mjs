@@ -9,7 +9,9 @@ const REQUEST_TIME = 1_500
 const [cluster, peer, folder] = process.argv.slice(2)
 
 const discovery = [bootstrap([peer])]
-const cache = await createGroupcache({ cluster, name: 'service', listen: ['127.0.0.1:0'], discovery, folder })
+const cache = await createGroupcache({
+  cluster, name: 'service', release: '1', listen: ['127.0.0.1:0'], discovery, folder
+})
 const rows = cache.group('rows', { load: key => `${key} from the service` })
 await cache.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
 

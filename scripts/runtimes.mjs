@@ -85,7 +85,10 @@ for (const name of names) {
 /** Sends SIGTERM to a service while it answers a request, and checks what a member on Node.js is left with. */
 async function stopDuringRequest (name) {
   const cluster = `runtimes-${process.pid}-${name}-stop`
-  const cache = await createGroupcache({ cluster, listen: ['127.0.0.1:0'], discovery: [], folder: join(folder, name) })
+  // the service is another program, so the default releases would differ, and no value would be shared
+  const cache = await createGroupcache({
+    cluster, release: '1', listen: ['127.0.0.1:0'], discovery: [], folder: join(folder, name)
+  })
   const rows = cache.group('rows', { load: key => `${key} from Node.js` })
   const [program, ...args] = RUNTIMES[name].command(folder)
   const child = spawn(program, [...args, SERVICE, cluster, String(cache.multiaddrs[0]), join(folder, name)], {
