@@ -1,4 +1,4 @@
-// The rest of a call whose caller can make the value, if memory has no fresh one: a memoized call, or `getOrSet`.
+// A call whose caller can make the value: a memoized call, or `getOrSet`.
 //
 // Work that outlives a request uses nothing of it. So a maker that may use its caller's request, through its context or
 // through what its arguments or variables hold, runs only while that caller waits. Otherwise tenants are mixed up:
@@ -8,8 +8,9 @@
 
 import { AbortError } from '@libp2p/interface'
 import { LoadError } from '../base/errors.ts'
-import { Batch, type GetReport, type WaitOptions } from '../group/gets/batch.ts'
+import { Batch, reportHit, type GetReport, type WaitOptions } from '../group/gets/batch.ts'
 import { currentLoad } from '../group/loads/cycle-detector.ts'
+import { currentDependencies } from '../group/tags/dependencies.ts'
 import { isForAnother } from '../group/turns/read-once.ts'
 import { MISS } from '../memory/group-memory.ts'
 import { MakerCaller } from '../util/caller.ts'
@@ -20,31 +21,63 @@ import type { LoadContext } from '../base/types/group.ts'
 import type { CacheGroup } from '../group/cache-group.ts'
 import type { Maker, Taker } from '../group/turns/offer.ts'
 import type { Verifier } from './verifier.ts'
+import type { WriteScopes } from './write-scope.ts'
 
-export interface PendingCall<V> {
+/** Makes the maker of a call, which may then replace its `make`. */
+export type MakerOf<V> = () => Maker<V> | Promise<Maker<V>>
+
+/** What a call needs of its node. */
+export interface CallHost {
+  readonly writes: WriteScopes
+  readonly verifier: Verifier
+}
+
+/** A call for which memory has no fresh value, or which is verified. */
+interface PendingCall<V> {
   readonly key: string
   /** {@link Clock.now} of the look-up. */
   readonly begunAt: number
-  /** Belongs to this call, which may replace its `make`. */
-  readonly maker: Maker<V> | Promise<Maker<V>>
   /** What the look-up in memory has found, as `report` describes it. */
   readonly cached: V | typeof MISS
   readonly report: GetReport
   readonly wait: WaitOptions | undefined
   /** False unless the call is verified. */
   readonly verifier: Verifier | false
+  readonly caller: MakerCaller
 }
 
-export function finishCall<V> (group: CacheGroup<V>, call: PendingCall<V>): Promise<V> {
-  const { maker } = call
+/** Whether the current call is checked. A writer's call is not, because its removals come when its scope ends. */
+export function isVerified<V> (group: CacheGroup<V>, { writes, verifier }: CallHost): boolean {
+  return writes.position === undefined && verifier.isDue(group)
+}
+
+/**
+ * Returns the value of a valid key. A hit returns no promise, so that an async caller does not have to unwrap one.
+ * @param makerOf - called at once, unless there is a fresh value in memory
+ */
+export function getOrMake<V> (
+  group: CacheGroup<V>, host: CallHost, key: string, makerOf: MakerOf<V>, wait?: WaitOptions, report?: GetReport
+): V | Promise<V> {
+  const verifier = group.settings.verify > 0 && isVerified(group, host) && host.verifier
+  const begunAt = group.clock.now()
+  const cached = group.reader.lookUp(key, begunAt, currentDependencies(), true)
+  const isDone = cached !== MISS && verifier === false &&
+    (group.memory.hit !== 'stale' || group.gets.joinable(key, 'renew') !== undefined)
+  if (isDone && report === undefined) return cached
+  report ??= {}
+  if (cached !== MISS) reportHit(report, group)
+  if (isDone) return cached
+  const maker = makerOf()
   // a get is refused at once, and keeps nothing of this call until its caller hears of that
-  if (call.cached === MISS && group.budget.refusal(currentLoad() !== undefined) !== undefined) {
-    return new Batch(group.reader, [call.key], 'value').run(undefined, call.begunAt) as Promise<V>
+  if (cached === MISS && group.budget.refusal(currentLoad() !== undefined) !== undefined) {
+    return new Batch(group.reader, [key], 'value').run(undefined, begunAt) as Promise<V>
   }
-  const caller = new MakerCaller()
-  return maker instanceof Promise
-    ? maker.then(maker => new RunningCall(group, call, maker, caller).finish())
-    : new RunningCall(group, call, maker, caller).finish()
+  const call: PendingCall<V> = { key, begunAt, cached, report, wait, verifier, caller: new MakerCaller() }
+  return maker instanceof Promise ? finishLater(group, call, maker) : new RunningCall(group, call, maker).finish()
+}
+
+async function finishLater<V> (group: CacheGroup<V>, call: PendingCall<V>, maker: Promise<Maker<V>>): Promise<V> {
+  return new RunningCall(group, call, await maker).finish()
 }
 
 /** A miss is the common case, so it passes through no async function: each would add two promises. */
@@ -52,36 +85,34 @@ class RunningCall<V> {
   private readonly group: CacheGroup<V>
   private readonly call: PendingCall<V>
   private readonly maker: Maker<V>
-  private readonly caller: MakerCaller
+  private readonly usesRequest: boolean
 
-  constructor (group: CacheGroup<V>, call: PendingCall<V>, maker: Maker<V>, caller: MakerCaller) {
+  constructor (group: CacheGroup<V>, call: PendingCall<V>, maker: Maker<V>) {
     this.group = group
     this.call = call
     this.maker = maker
-    this.caller = caller
-  }
-
-  private get usesRequest (): boolean {
-    return this.maker.makeInBackground === undefined
+    this.usesRequest = maker.makeInBackground === undefined
   }
 
   finish (): Promise<V> {
-    const { group, maker, call: { key, cached, report, wait, verifier } } = this
+    const { group, maker, call: { key, begunAt, cached, report, wait, verifier, caller } } = this
     if (maker.doubt !== undefined) return runUncached(group, key, maker, maker.doubt, wait)
     if (this.usesRequest) {
-      if (this.caller.isInLateCall) return this.finishLate()
+      if (caller.isInLateCall) return this.finishLate()
       const { make } = maker
       maker.make = (context, unshare) => this.makeWhileWaiting(make, context, unshare)
     }
     const verifying = verifier && verifier.check(group, key, this.forRenewal())
-    const getting = cached === MISS ? this.get(maker, wait, report) : Promise.resolve(cached)
+    const getting = cached === MISS
+      ? new Batch(group.reader, [key], 'value', report, maker).run(wait, begunAt) as Promise<V>
+      : Promise.resolve(cached)
     return getting.then(value => {
       if (verifying !== false || report.isRenewable === true) return this.renewOrVerify(value, verifying)
-      this.caller.isWaiting = false
+      caller.isWaiting = false
       return value
     }, (err: unknown) => {
       if (isForAnother(maker, err)) return this.makeAlone()
-      this.caller.isWaiting = false
+      caller.isWaiting = false
       throw maker.errors === 'original' && err instanceof LoadError ? err.cause : err
     })
   }
@@ -91,7 +122,7 @@ class RunningCall<V> {
     const { group, maker, call: { key, begunAt, wait: { signal, timeout } = {} } } = this
     const left = timeout === undefined ? undefined : Math.max(0, Math.ceil(begunAt + timeout - group.clock.now()))
     return getUnshared(group, key, maker, 'none', { signal, timeout: left })
-      .finally(() => { this.caller.isWaiting = false })
+      .finally(() => { this.call.caller.isWaiting = false })
   }
 
   /** A call that is late from its start takes no turn, so that nobody waits for a result that will be discarded. */
@@ -101,14 +132,9 @@ class RunningCall<V> {
     return getUnshared(group, key, maker, 'all', wait, () => { warnOfInference(maker.inference?.(), 'discarded') })
   }
 
-  private get (maker: Maker<V>, wait?: WaitOptions, report?: GetReport): Promise<V> {
-    const { key, begunAt } = this.call
-    return new Batch(this.group.reader, [key], 'value', report, maker).run(wait, begunAt) as Promise<V>
-  }
-
   /** Does not begin after the caller has left, and gives nobody a result after that. */
   private makeWhileWaiting (make: Maker<V>['make'], context: LoadContext<V>, unshare: () => void): Promise<V> {
-    const { caller, maker, call: { wait } } = this
+    const { maker, call: { wait, caller } } = this
     if (!caller.isWaiting) {
       unshare()
       throw new AbortError('the caller has stopped waiting')
@@ -125,7 +151,7 @@ class RunningCall<V> {
    * request.
    */
   private async renewOrVerify (value: V, verifying: Promise<void> | false): Promise<V> {
-    const { group, call: { report, wait } } = this
+    const { group, call: { report, wait, caller } } = this
     try {
       // a loader renews its values itself
       if (report.isRenewable === true && !group.isReadThrough) {
@@ -138,16 +164,17 @@ class RunningCall<V> {
       if (verifying !== false && this.usesRequest) await patiently(group, verifying, wait).catch(() => {})
       return value
     } finally {
-      this.caller.isWaiting = false
+      caller.isWaiting = false
     }
   }
 
   /** Only one caller of this node renews a value. All others have the stale one, as this one has if that fails. */
   private async renew (stale: V, wait?: WaitOptions): Promise<V> {
-    const { gets, host } = this.group
-    if (gets.joinable(this.call.key, 'renew') !== undefined) return stale
+    const { group: { gets, reader, host }, call: { key, begunAt } } = this
+    if (gets.joinable(key, 'renew') !== undefined) return stale
     warnOfInference(this.maker.inference?.(), 'waits')
-    return this.get(this.forRenewal(), wait).catch((err: unknown) => {
+    const renewal = new Batch(reader, [key], 'value', undefined, this.forRenewal()).run(wait, begunAt) as Promise<V>
+    return renewal.catch((err: unknown) => {
       host.log('a stale value could not be renewed - %e', err)
       return stale
     })

@@ -2,7 +2,7 @@
 
 import { inspect } from 'node:util'
 import { GET, GET_MANY, traced, tracedRemoval, type GetTrace } from '../base/tracing.ts'
-import { Batch, reportHit, type Counted, type GetReport, type WaitOptions } from '../group/gets/batch.ts'
+import { Batch, type Counted, type GetReport, type WaitOptions } from '../group/gets/batch.ts'
 import { currentDependencies, noteWritten } from '../group/tags/dependencies.ts'
 import { limitedTags } from '../group/tags/limit.ts'
 import { KeyListing } from '../group/gets/list-keys.ts'
@@ -19,7 +19,7 @@ import { storedKey, withinLimit } from '../base/long-keys.ts'
 import { removalOf, type NewValue, type Removal } from '../base/removal.ts'
 import { guardScopes } from '../base/scope.ts'
 import { lifetime, oneOf, optionsObject, refuseKey, tagOption, tagsOption } from '../base/validation.ts'
-import { finishCall } from './call.ts'
+import { getOrMake, isVerified, type CallHost, type MakerOf } from './call.ts'
 import { SET_OPTIONS, checkKeys, checkOptions, valueOptions, waitOptions } from './call-options.ts'
 import { claim } from './claims.ts'
 import { getEntry, has } from './freshness.ts'
@@ -37,15 +37,9 @@ import type {
   Claim, GetOptions, GetOrSetOptions, Group, GroupStats, LoadContext, Located, Member, SetOptions, SignalOptions,
   TouchOptions
 } from '../base/types/group.ts'
-import type { Verifier } from './verifier.ts'
-import type { WriteScopes } from './write-scope.ts'
-
-type MakerOf<V> = () => Maker<V> | Promise<Maker<V>>
 
 /** What a handle needs of its node. */
-interface HandleHost {
-  writes: WriteScopes
-  verifier: Verifier
+interface HandleHost extends CallHost {
   /** Called when the user closes the group. */
   onClose: () => void
   /** Called before the user makes a value without a loader. */
@@ -126,14 +120,14 @@ export class GroupHandle<V> implements Group<V> {
     return handle.#group
   }
 
-  /** @param key - a valid key @param makerOf - called at once, unless there is a fresh value in memory */
+  /** As {@link getOrMake}, and publishes a trace if gets are traced. */
   static getOrMake<V> (
     handle: GroupHandle<V>, key: string, signal: AbortSignal | undefined, makerOf: MakerOf<V>
   ): Promise<V> {
     const wait = signal && { signal }
-    if (!GET.start.hasSubscribers) return Promise.resolve(handle.#getOrMake(key, makerOf, wait))
+    if (!GET.start.hasSubscribers) return Promise.resolve(getOrMake(handle.#group, handle.#host, key, makerOf, wait))
     const trace: GetTrace = { group: handle.name, key }
-    return traced(GET, async () => handle.#getOrMake(key, makerOf, wait, { trace }), trace)
+    return traced(GET, async () => getOrMake(handle.#group, handle.#host, key, makerOf, wait, { trace }), trace)
   }
 
   /** Removes all spellings of a call, whose key needs no check. */
@@ -165,7 +159,7 @@ export class GroupHandle<V> implements Group<V> {
   async #getByKey (key: string, wait?: WaitOptions, report?: GetReport): Promise<V> {
     const make: Maker<V>['make'] = (context, unshare) =>
       (this.#group.settings.memoized as MemoizedFunction<V>).runByKey(key, context, unshare)
-    return this.#getOrMake(key, () => ({ make, makeInBackground: make }), wait, report)
+    return getOrMake(this.#group, this.#host, key, () => ({ make, makeInBackground: make }), wait, report)
   }
 
   /** Gets a key, fills in `report`, and publishes a trace if gets are traced. */
@@ -183,13 +177,14 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   #getMany<T> (keys: readonly string[], options: GetOptions | undefined, yields: 'values' | 'outcomes'): Promise<T[]> {
-    const { reader, settings, clock } = this.#group
+    const group = this.#group
+    const { reader, settings, clock } = group
     return traced(GET_MANY, () => {
       try {
         checkKeys(keys)
         const wait = waitOptions(options)
-        const all = Array.from(keys, key => withinLimit(key, this.#group))
-        if (this.#group.isMemoized) {
+        const all = Array.from(keys, key => withinLimit(key, group))
+        if (group.isMemoized) {
           const gets = all.map(key => this.#get(key, options))
           return (yields === 'values' ? Promise.all(gets) : Promise.allSettled(gets)) as Promise<T[]>
         }
@@ -257,35 +252,15 @@ export class GroupHandle<V> implements Group<V> {
         makeInBackground: context === 'none' ? make : undefined
       }
     }
-    if (context === 'none' || !this.isInWrite) return this.#getOrMake(key, makerOf, wait)
+    if (context === 'none' || !this.isInWrite) return getOrMake(group, this.#host, key, makerOf, wait)
     const maker = makerOf()
     const warn = this.isAfterWrite ? () => { warnOfInference(maker.inference?.(), 'after write') } : undefined
     return getUnshared(this.#group, key, maker, maker.tags?.length === 0 ? 'untagged' : 'none', wait, warn)
   }
 
-  /** Whether the current call is checked. A writer's call is not, because the removals come when the write ends. */
-  #isVerified (): boolean {
-    return !this.isInWrite && this.#host.verifier.isDue(this.#group)
-  }
-
   #verifyLoaded (key: string): void {
-    if (this.#group.isReadThrough && this.#isVerified()) void this.#host.verifier.check(this.#group, key)
-  }
-
-  /** A hit returns no promise, so that an async caller does not have to unwrap one. */
-  #getOrMake (key: string, makerOf: MakerOf<V>, wait?: WaitOptions, report?: GetReport): V | Promise<V> {
     const group = this.#group
-    const isVerified = group.settings.verify > 0 && this.#isVerified()
-    const begunAt = group.clock.now()
-    const cached = group.reader.lookUp(key, begunAt, currentDependencies(), true)
-    const isDone = cached !== MISS && !isVerified &&
-      (group.memory.hit !== 'stale' || group.gets.joinable(key, 'renew') !== undefined)
-    if (isDone && report === undefined) return cached
-    report ??= {}
-    if (cached !== MISS) reportHit(report, group)
-    if (isDone) return cached
-    const verifier = isVerified && this.#host.verifier
-    return finishCall(group, { key, begunAt, maker: makerOf(), cached, report, wait, verifier })
+    if (group.isReadThrough && isVerified(group, this.#host)) void this.#host.verifier.check(group, key)
   }
 
   claim (key: string, options?: GetOptions): Promise<{ value: V } | Claim<V>> {

@@ -24,17 +24,12 @@ export class GetServer<V> {
     this.loads = loads
   }
 
-  serve (request: ServedGet): void | Promise<void> {
+  /** @param hasResynced - the request has waited for the read fence already */
+  serve (request: ServedGet, hasResynced = false): void | Promise<void> {
     const group = this.group
     const now = group.clock.now()
-    const resyncing = group.resync(now)
-    return resyncing === undefined
-      ? this.serveNow(request, now)
-      : resyncing.then(() => this.serveNow(request, group.clock.now()))
-  }
-
-  private serveNow (request: ServedGet, now: number): void | Promise<void> {
-    const group = this.group
+    const resyncing = hasResynced ? undefined : group.resync(now)
+    if (resyncing !== undefined) return resyncing.then(() => this.serve(request, true))
     const { memory } = group
     const { ask, keys, peer } = request
     // A moving value keeps its age. And an asker that has only just opened the group may know a ttl that this member

@@ -37,7 +37,7 @@ export interface LoadTask {
 
 interface LoaderFunction<V> {
   /** Calls the application's function for the keys of a run. */
-  invoke (run: LoadRun<V>): unknown
+  readonly invoke: (run: LoadRun<V>) => unknown
   /** Puts the function's result into the rows of the run. */
   collect (run: LoadRun<V>, result: unknown): void
 }
@@ -203,7 +203,7 @@ export class LoadCalls<V> {
     })
     let hasReturned = false
     try {
-      const result = await run.call(this.nested.begin(call, keys), () => call.loader.invoke(run), call.onOverdue)
+      const result = await run.call(this.nested.begin(call, keys), call.loader.invoke, call.onOverdue)
       hasReturned = true
       call.loader.collect(run, result)
     } catch (cause) {

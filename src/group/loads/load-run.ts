@@ -110,11 +110,11 @@ export class LoadRun<V> {
    * @param onOverdue - called instead of timing out, if anybody still wants the result
    * @throws what the loader throws, which may be anything
    */
-  call<T> (watched: WatchedLoad | undefined, loader: () => T | Promise<T>, onOverdue?: () => void): Promise<T> {
+  call (watched: WatchedLoad | undefined, loader: (run: this) => unknown, onOverdue?: () => void): Promise<unknown> {
     const { abortedRuns, clock, cycles, reads, settings: { loadTimeout, inheritTags } } = this.group
     const dependencies = this.dependencies =
       inheritTags === false ? undefined : new Dependencies(reads, inheritTags === true)
-    const { promise, resolve, reject } = Promise.withResolvers<T>()
+    const { promise, resolve, reject } = Promise.withResolvers()
     const state = { isOver: false, hasBegun: false }
     const end = (hasFailed: boolean, outcome: unknown): void => {
       if (state.isOver) return
@@ -128,7 +128,7 @@ export class LoadRun<V> {
       if (hasFailed) reject(outcome)
       else {
         this.group.times.took(ms)
-        resolve(outcome as T)
+        resolve(outcome)
       }
     }
     const fail = (err: unknown): void => { end(true, err) }
@@ -150,7 +150,7 @@ export class LoadRun<V> {
     state.hasBegun = true
     try {
       // Promise.resolve() guards against a foreign thenable, which may call back more than once
-      recording(dependencies, () => Promise.resolve(cycles.runIn(watched, loader)))
+      recording(dependencies, () => Promise.resolve(cycles.runIn(watched, loader, this)))
         .then(result => { end(this.abortedWith !== undefined, this.abortedWith ?? result) }, fail)
     } catch (err) {
       fail(err)
