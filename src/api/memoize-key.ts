@@ -29,6 +29,10 @@ const STRING_OR_CLASS = /("(?:[^"\\]|\\.)*")|<[^>]*>/g
 /** The property names that errors show. Others may be data, as in an object of users by their e-mail addresses. */
 const FIELD_NAME = /^[a-z_$]{1,24}$/i
 const CONSTANTS: Readonly<Record<string, unknown>> = { true: true, false: false, null: null, undefined }
+const MAX_LABELS = 1_024
+
+/** The encoded names of fields, each with its colon. Quoting them at each call would be a sixth of a hit's cost. */
+const labels = new Map<string, string>()
 
 /** A value that cannot be part of a key. The path to it is collected while the recursion unwinds. */
 class Unidentifiable extends Error {
@@ -57,13 +61,15 @@ export class KeyEncoder {
   encode (args: readonly unknown[]): string {
     this.#digests = undefined
     this.ambiguousClass = undefined
-    let { length } = args
-    while (length > 0 && this.#isSignal(args[length - 1])) length--
     let key = ''
-    for (let i = 0; i < length; i++) {
+    let all = ''
+    for (let i = 0; i < args.length; i++) {
       try {
-        const text = this.#encode(this.#isSignal(args[i]) ? undefined : args[i], 0)
-        key = i === 0 ? text : `${key},${text}`
+        const isData = !this.#isSignal(args[i])
+        const text = this.#encode(isData ? args[i] : undefined, 0)
+        all = i === 0 ? text : `${all},${text}`
+        // signals at the end are left out
+        if (isData) key = all
       } catch (err) {
         if (!(err instanceof Unidentifiable)) throw err
         const at = err.path.length === 0 ? '' : ` at ${err.path.slice(0, 8).join('.')}`
@@ -181,7 +187,7 @@ export class KeyEncoder {
       const property = (value as Record<string, unknown>)[name]
       if (depth === 0 && kind === 'object' && this.#isSignal(property)) continue
       if (text !== '') text += ','
-      if (kind === 'object') text += `${this.#encode(name, depth)}:`
+      if (kind === 'object') text += labels.get(name as string) ?? createLabel(name as string)
       try {
         text += this.#encode(property, depth + 1)
       } catch (err) {
@@ -192,6 +198,12 @@ export class KeyEncoder {
     }
     return text
   }
+}
+
+function createLabel (name: string): string {
+  const label = `${JSON.stringify(name)}:`
+  if (labels.size < MAX_LABELS && FIELD_NAME.test(name)) labels.set(name, label)
+  return label
 }
 
 /** Lists the keys of most arrays only once, which is slow. A hole reads as undefined. */

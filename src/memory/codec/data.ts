@@ -30,7 +30,7 @@ const DRIVER_ROW_MEMBERS = new Set<PropertyKey>(['constructor', 'parse', '_typeC
 /** The hidden properties of postgres.js's array of rows. They describe the query, and are not kept. */
 const DRIVER_ARRAY_PROPERTIES = ['count', 'state', 'command', 'columns', 'statement']
 /** From this length on, listing an array's keys takes longer than having Node.js print the array. */
-const LONG_ARRAY = 64
+const LONG_ARRAY = 24
 
 const typesByPrototype = new WeakMap<object, BuiltInType | undefined>()
 
