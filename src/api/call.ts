@@ -46,7 +46,7 @@ interface PendingCall<V> {
   readonly caller: MakerCaller
 }
 
-/** Whether the current call is checked. A writer's call is not, because its removals come when its scope ends. */
+/** Whether the current call is checked. A writer's call is not, because the removals come when the write ends. */
 export function isVerified<V> (group: CacheGroup<V>, { writes, verifier }: CallHost): boolean {
   return writes.position === undefined && verifier.isDue(group)
 }

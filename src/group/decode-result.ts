@@ -9,11 +9,7 @@ import type { GroupState } from './group-state.ts'
 
 /** The value of a result, for one caller; MISS if it has a class that is not listed here. @throws CodecError */
 export function decodeResult<V> (group: GroupState<V>, key: string, result: FlightResult): V | typeof MISS {
-  const { decoded } = result
-  if (decoded !== undefined) {
-    result.decoded = undefined
-    return decoded as V
-  }
+  if (result.decoded?.length === 1) return result.decoded.pop() as V
   try {
     return result === NOTHING ? undefined as V : group.memory.decode(key, result.bytes, result.id)
   } catch (cause) {

@@ -5,10 +5,14 @@ import {
   hasMinifiedName, isFresh, isOfDefaultCodec, onlyReads, unsharedBytes, whyUnshared
 } from '../memory/codec/index.ts'
 import { CodecError, ValueTooLargeError, showType, type KeyErrorInit } from '../base/errors.ts'
-import { DEFAULT_FORMAT } from '../util/constants.ts'
+import { deepCopy } from '../memory/deep-copy.ts'
+import type { FlightResult } from './flights.ts'
 import type { GroupSettings } from './settings.ts'
 
-type EncoderSettings<V> = Pick<GroupSettings<V>, 'codec' | 'classes' | 'maxValueBytes'>
+type EncoderSettings<V> = Pick<GroupSettings<V>, 'codec' | 'classes' | 'maxValueBytes'> &
+  Partial<Pick<GroupSettings<V>, 'clone'>>
+
+interface EncodedResult extends Pick<FlightResult, 'bytes' | 'decoded'> { readonly isShared: boolean }
 
 export class Encoder<V> {
   /** Names the format in which this group writes values. */
@@ -37,9 +41,8 @@ export class Encoder<V> {
   }
 
   /** @throws CodecError | ValueTooLargeError */
-  encode (key: string, value: V): Uint8Array {
+  encode (key: string, value: V, budget = new SizeBudget(this.settings.maxValueBytes)): Uint8Array {
     const { codec, maxValueBytes: limit } = this.settings
-    const budget = new SizeBudget(limit)
     try {
       const encoded: unknown = encodeWith(codec, value, budget, key)
       if (!(encoded instanceof Uint8Array)) {
@@ -60,14 +63,20 @@ export class Encoder<V> {
   /**
    * As {@link encode}, for the result of a load. A result that is not data is kept for one caller, and the bytes tell
    * all others why they must make their own.
+   * @param hasCaller - a caller in this process waits. Copying plain data takes a quarter of the time of decoding it
    */
-  encodeResult (key: string, value: V): { bytes: Uint8Array, isShared: boolean } {
+  encodeResult (key: string, value: V, hasCaller: boolean): EncodedResult {
+    const { codec, maxValueBytes, clone = true } = this.settings
+    const budget = new SizeBudget(maxValueBytes)
     try {
-      return { bytes: this.encode(key, value), isShared: true }
+      const bytes = this.encode(key, value, budget)
+      const isCopyUseful = typeof value !== 'object' || (hasCaller && clone === true)
+      const isCopied = isCopyUseful && budget.isPlain && onlyReads(codec)
+      return { bytes, decoded: isCopied ? [deepCopy(value)] : undefined, isShared: true }
     } catch (err) {
       const { cause } = err as Error
       if (!(cause instanceof NotDataError) || !isOfDefaultCodec(this.format)) throw err
-      return { bytes: unsharedBytes(cause.message), isShared: false }
+      return { bytes: unsharedBytes(cause.message), decoded: undefined, isShared: false }
     }
   }
 
@@ -78,11 +87,6 @@ export class Encoder<V> {
 
   private subject (key: string): KeyErrorInit {
     return { group: this.group, key }
-  }
-
-  /** Whether the caller of a load may have its very result. Decoding a page takes as long as encoding it. */
-  decodesToItself (value: unknown): boolean {
-    return typeof value === 'string' && this.format === DEFAULT_FORMAT && onlyReads(this.codec)
   }
 
   /** The name of the format under which a value of this group travels. */

@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import assert from 'node:assert/strict'
 import { bytes, json, type Codec, type Group } from '../../src/index.ts'
 import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.ts'
+import { sleep } from '../support/virtual-time.ts'
 
 describe('a reader', () => {
   useVirtualTime()
@@ -50,6 +51,26 @@ describe('a reader', () => {
       }
     })
   }
+
+  it('gets a value of its own that is as the function has returned it, although the function keeps it', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const { a } = await cluster.group<object>({ load: undefined })
+    for (const owner of ['a', 'b'] as const) {
+      const kept = { roles: ['admin'], at: new Date(5) }
+      const make = () => {
+        setTimeout(() => { kept.roles.push('later') })
+        return kept
+      }
+      const key = cluster.key(owner)
+      const values = await Promise.all([a.getOrSet(key, make), a.getOrSet(key, make), a.getOrSet(key, make)])
+      await sleep(10)
+      for (const value of values) {
+        assert.deepEqual(value, { roles: ['admin'], at: new Date(5) })
+        spoil(value)
+      }
+      assert.deepEqual(kept, { roles: ['admin', 'later'], at: new Date(5) })
+    }
+  })
 
   it('gets what a codec of its own returns, with getters, hidden properties and private fields', async () => {
     class Counter {

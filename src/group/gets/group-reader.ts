@@ -243,7 +243,7 @@ export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
     let id, decoded
     try {
       id = isKept ? memory.put(key, value, now, 'copy', value.lease, flight.validUntil) : 0
-      decoded = encoder.whyUnshared(bytes) === undefined ? memory.decode(key, bytes, id) : undefined
+      decoded = encoder.whyUnshared(bytes) === undefined ? [memory.decode(key, bytes, id)] : undefined
     } catch (cause) {
       if (id === undefined) {
         // there was no memory for the copy

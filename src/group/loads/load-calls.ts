@@ -26,6 +26,8 @@ export interface LoadTask {
   /** When this aborts, nobody wants the value any more, and `done` is not called. */
   readonly flight: RunFlight<string>
   readonly reason: LoadReason
+  /** The load was started for a caller in this process, which needs the value and not only its bytes. */
+  readonly hasCaller: boolean
   /** Runs the loader in the async context that it is meant to see. */
   readonly enter: Enter
   readonly done: OnResult
@@ -216,10 +218,11 @@ export class LoadCalls<V> {
     let hasValues = false
     for (const key of keys) {
       for (let next; (next = round.giveWay(clock.now())) !== undefined;) await next
-      if (!call.tasks.has(key)) continue
+      const task = call.tasks.get(key)
+      if (task === undefined) continue
       let result
       try {
-        result = run.encode(key)
+        result = run.encode(key, task.hasCaller)
         hasValues = true
       } catch (err) {
         failure = err as Error

@@ -164,12 +164,15 @@ export class LoadRun<V> {
     if (this.controller !== undefined) outside(() => this.controller?.abort(reason))
   }
 
-  /** @throws CodecError | ValueTooLargeError; LoadError if the loader has returned an error for the key */
-  encode (key: string): FlightResult {
+  /**
+   * @param hasCaller - see {@link LoadTask.hasCaller}
+   * @throws CodecError | ValueTooLargeError; LoadError if the loader has returned an error for the key
+   */
+  encode (key: string, hasCaller: boolean): FlightResult {
     const { encoder, settings } = this.group
     const row = this.rows.get(plainKey(key)) as LoadedRow
     if (row.isError === true) throw new LoadError({ ...this.group.subject(key), cause: row.value })
-    const { bytes, isShared } = encoder.encodeResult(key, row.value as V)
+    const { bytes, decoded, isShared } = encoder.encodeResult(key, row.value as V, hasCaller)
     const { ttl: limited, deadline } = this.lifetimeOf(row.ttl ?? settings.ttl)
     const loaded = { key, tags: row.tags ?? NO_TAGS, version: this.version, deadline }
     const all = tagsOfLoaded(this.group, loaded, this.dependencies, this.keys.length)
@@ -182,7 +185,6 @@ export class LoadRun<V> {
       if (failedGroup !== undefined) warnOfCaughtError(this.group.name, failedGroup)
     }
     if (!isShared) return { bytes, ttl: 0, tags, isUncacheable: true, unshared: { value: row.value, ttl } }
-    const decoded = encoder.decodesToItself(row.value) ? row.value : undefined
     return { bytes, ttl, tags: packIfLong(tags), took: this.took, isUncacheable, id: 0, decoded }
   }
 

@@ -62,6 +62,7 @@ export class LoadSteps<V> {
     const load: OwnLoad = {
       flight,
       reason,
+      hasCaller: reason.asker === undefined && reason.isAdmitted !== true,
       enter: outsideButTraced(),
       done: (result, err) => { this.finish(load, result, err) },
       contact: undefined

@@ -145,7 +145,7 @@ export class Makers<V> {
         if (run.isOver) return
         // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- passed on as it was thrown
         const done: OnResult = (result, err) => { if (result === undefined) reject(err); else resolve(result) }
-        const task = { flight: run, reason: { isKnown: hasStale }, enter, previous, done, onOverdue }
+        const task = { flight: run, reason: { isKnown: hasStale }, hasCaller: true, enter, previous, done, onOverdue }
         // callers at any member may wait for the value, so a run that has begun outlasts those of this process
         if (make === undefined) {
           run.keepGoing()

@@ -53,5 +53,5 @@ export async function loadForOwner<V> (
   const previous = hasStale ? await fetchPrevious(group, owner, flight) : undefined
   if (flight.isOver) return
   const done = flight.settle.bind(flight)
-  loader.load({ flight, reason: { isKnown: hasStale }, enter: outsideButTraced(), previous, done })
+  loader.load({ flight, reason: { isKnown: hasStale }, hasCaller: false, enter: outsideButTraced(), previous, done })
 }

@@ -41,7 +41,8 @@ export function messagePackWith<V> (listing: Listing): Codec<V> {
   const encode = (value: V, budget: SizeBudget, key = ''): Uint8Array => {
     // MessagePack's one-byte form of 48 to 57 is a digit in JSON: a member that reads JSON would take 53 for 5
     if (isDigit(value)) return Uint8Array.of(0xcc, value)
-    if (isPlain(value, budget)) {
+    budget.isPlain = isPlain(value, budget)
+    if (budget.isPlain) {
       return typeof value === 'string' && value.length >= LONG_TEXT ? packLongText(value) : pack(value)
     }
     budget.bytes = 0

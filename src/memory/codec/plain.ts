@@ -1,5 +1,5 @@
-// Recognises plain data, which msgpackr writes and reads as it is. Nearly all values are plain, which is why these
-// checks make no copy. kind-writer.ts converts the others.
+// Recognises plain data, which msgpackr writes and reads as it is, and deep-copy.ts can copy. Nearly all values are
+// plain, which is why these checks make no copy. kind-writer.ts converts the others.
 
 import { types } from 'node:util'
 import { hasOnlyIndexes, oddityOf } from './data.ts'
@@ -80,7 +80,7 @@ function isPlainObject (value: object, budget: SizeBudget, ancestors: object[]):
   } else if (prototype === Set.prototype) {
     for (const part of value as Set<unknown>) if (!isPlain(part, budget, ancestors)) return false
     if (Reflect.ownKeys(value).length > 0) return false
-  } else if (!ArrayBuffer.isView(value) || !WHOLE.has(prototype)) return false
+  } else if (!types.isTypedArray(value) || !WHOLE.has(prototype)) return false
   else {
     budget.spend(value.byteLength)
     if (oddityOf(value, 'View') !== undefined) return false

@@ -11,6 +11,8 @@ const DEFAULT_LIMIT = 2 ** 31
 export class SizeBudget {
   /** A lower bound of the encoded size so far. */
   bytes = 0
+  /** The default codec has walked the whole value, and found only plain data; see plain.ts. */
+  isPlain = false
   readonly limit: number
   private largeParts: Map<object, { bytes: number, written: unknown }> | undefined = undefined
 
