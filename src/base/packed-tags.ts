@@ -41,7 +41,7 @@ export class PackedTags {
         hashes.push(hashOfTag(tag))
       }
     }
-    return new PackedTags(JSON.stringify(tags), hashes, versions, list)
+    return new PackedTags(tags.length === 0 ? '[]' : JSON.stringify(tags), hashes, versions, list)
   }
 
   get list (): readonly string[] {

@@ -3,8 +3,11 @@
 import { isUtf8 } from 'node:buffer'
 import { ProtocolViolationError } from '../../base/errors.ts'
 
-/** The last short text that was ASCII. The name of a group or format repeats, and comparing is faster than decoding. */
-let lastName = ''
+/**
+ * The last short ASCII text of each length. Frames repeat the names of groups, formats and versions, and comparing a
+ * name is faster than decoding it.
+ */
+const lastNames = new Array<string>(256).fill('')
 
 /** Every method throws ProtocolViolationError when the frame ends before the field does. */
 export class FieldReader {
@@ -43,14 +46,15 @@ export class FieldReader {
   /** A text behind its length in 8 bits. */
   shortText (): string {
     const length = this.u8()
+    const lastName = lastNames[length] as string
     let same = 0
     while (same < length && this.frame[this.position + same] === lastName.charCodeAt(same)) same++
-    if (same === length && length === lastName.length) {
+    if (same === length) {
       this.position += length
       return lastName
     }
     const text = this.decodeText(length)
-    if (text.length === length) lastName = text
+    if (text.length === length) lastNames[length] = text
     return text
   }
 
