@@ -23,8 +23,6 @@ export interface FlightResult extends Content {
   format?: string
   /** The id of the entry in memory, if the value was stored. */
   id?: number
-  /** Holds the value, if that is at hand, until the first caller takes it. Copies of the result share this list. */
-  decoded?: unknown[] | undefined
   /**
    * The result itself, if it is not data, and the ttl that it would have had. It goes to the caller whose maker made
    * it, or to a loader's first caller.

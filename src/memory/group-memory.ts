@@ -392,6 +392,8 @@ export class GroupMemory<V> {
       table.loadedAt[slot] = now - age
       if (ttl < ownersTtl) setIn(table.ownersEnd, slot, now + ownersTtl)
       table.popularUntil[slot] = popularUntil
+      // the caller of a load reads the value without decoding it
+      if (content.decoded !== undefined) table.reads[slot] = 1
       if (list === NEW) this.eviction.admit(slot, content.took)
       id = table.idOf(slot)
     } else if (isUseful && list === NEW && this.capacity > 0) this.onTooLarge?.(needed)

@@ -30,6 +30,8 @@ export interface Content {
   /** Milliseconds for which it is fresh; Infinity = forever. */
   ttl: number
   tags: Tags
+  /** Holds the value, if that is at hand, until the first caller takes it. Copies of the content share this list. */
+  decoded?: unknown[] | undefined
   /** Milliseconds that it took to load; absent = it was not loaded here. */
   took?: number
   /** Milliseconds since it was loaded. @default 0 */

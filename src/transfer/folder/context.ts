@@ -8,7 +8,7 @@ import type { Ticket } from '../../base/removal.ts'
 import type { Content } from '../../memory/types.ts'
 import type { Clock } from '../../util/clock.ts'
 
-export interface SavedValue extends Required<Omit<Content, 'took'>> {
+export interface SavedValue extends Required<Omit<Content, 'took' | 'decoded'>> {
   readonly key: string
   readonly tags: readonly string[]
 }
