@@ -238,7 +238,7 @@ export abstract class GroupState<V> {
     })
   }
 
-  /** Call this at each `getOrSet`, and when a value shows that there has been one. */
+  /** Call this at each `getOrSet`. */
   noteClosure (): void {
     if (this.hasClosures || this.hasLoader) return
     this.hasClosures = true

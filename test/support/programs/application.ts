@@ -61,6 +61,7 @@ export class Application {
   hasJoined = false
   /** The process has stopped or was killed, so what its code still does means nothing. */
   hasEnded = false
+  #hasClosure = false
   readonly #release: string
   readonly #rowTtl: number
   readonly #memoizedRow: Memoized<[Id], Result> | undefined
@@ -162,12 +163,14 @@ export class Application {
 
   #beginRead (call: Call, transaction?: Transaction): Read {
     const isAlone = !this.hasJoined && this.cache.members.length === 1
-    return this.history.beginRead(call, { transaction, aloneIn: isAlone ? this : undefined })
+    const lacksClosure = this.setup.kind.startsWith('getOrSet') && !this.#hasClosure
+    return this.history.beginRead(call, { transaction, lacksClosure, aloneIn: isAlone ? this : undefined })
   }
 
   async #getRow (id: Id): Promise<Result | undefined> {
     const { rows, setup: { kind } } = this
     const [key, tags] = [this.key(id), this.tagsOf(id)]
+    this.#hasClosure = kind.startsWith('getOrSet')
     if (kind === 'getOrSet') return rows.getOrSet(key, () => this.#query(id), { tags })
     if (kind === 'getOrSet, detached') return rows.getOrSet(key, () => this.#query(id), { tags, context: 'none' })
     if (kind !== 'claim') return this.#memoizedRow?.(id) ?? rows.get(key)
