@@ -128,11 +128,19 @@ export class Versions {
     return versions.length === 0 || memoized !== undefined || age >= clock.now() - this.#openedAt
   }
 
-  /** Whether a member would load a value in another version than this process. */
-  differsAt (member: string): boolean {
-    const { ring, settings } = this.#group
-    const terms = ring.versions.length > 1 ? ring.termsOf(member) : undefined
-    return terms?.hasLoader === true && (terms.version ?? '') !== digestOfVersion(settings.version)
+  /** Whether two members would load a value in different versions. An absent member stands for this process. */
+  differsAt (member: string | undefined, other?: string): boolean {
+    if (this.#group.ring.versions.length <= 1) return false
+    const [first, second] = [this.#digestAt(member), this.#digestAt(other)]
+    return first !== undefined && second !== undefined && first !== second
+  }
+
+  /** @returns undefined if the member is not known to have a loader */
+  #digestAt (member: string | undefined): string | undefined {
+    const { ring, settings, hasLoader } = this.#group
+    if (member === undefined) return hasLoader ? digestOfVersion(settings.version) : undefined
+    const terms = ring.termsOf(member)
+    return terms?.hasLoader === true ? terms.version ?? '' : undefined
   }
 
   /**

@@ -199,6 +199,21 @@ describe('versions', () => {
     })
   }
 
+  it('share no failure of a load, whoever owns its key', async () => {
+    cluster = await startCluster<Name>(['old', 'new'], name => ({ release: name }))
+    const old = cluster.member('old').group('g', { load: key => `${key} old` })
+    const next = cluster.member('new').group('g', {
+      load: () => sleep(100).then(() => { throw Object.assign(new Error('not found'), { status: 404 }) })
+    })
+    await sleep(500)
+    for (const key of [cluster.key('old'), cluster.key('new')]) {
+      const failing = rejection(next.get(key))
+      await sleep(50)
+      expect(await old.get(key)).to.equal(`${key} old`)
+      expect((await failing).name).to.equal('LoadError')
+    }
+  })
+
   it('are told apart by touch if a member lacks the group', async () => {
     const [old, next] = await openBoth(WAYS['memoize'] as Open)
     for (const key of cluster.keys(8, 'worker')) {

@@ -51,7 +51,7 @@ describe('a result of wrap()', () => {
   }
   for (const [what, write] of Object.entries(WRITES)) {
     const isShared = what === 'nothing'
-    it(`that fails is ${isShared ? '' : 'not '}the outcome for a caller that follows the removal of ${what}`, async () => {
+    it(`that fails is ${isShared ? '' : 'not '}the outcome for a caller after the removal of ${what}`, async () => {
       const { shop, a, b } = await startShop()
       const failing = Promise.withResolvers<void>()
       shop.beforeReturn = () => failing.promise

@@ -49,6 +49,8 @@ export function isAnswered<V> (
 ): boolean {
   if (result === undefined) {
     if (request.mode === 'lock' || typeof err === 'symbol' || mayTryItself(request, flight, err)) return false
+    // the failure of another version's code says nothing about that of the asker
+    if (flight.source === 'turn' && group.versions.differsAt(request.asker, flight.holder)) return false
     return !flight.isTooOldFor(arrival, result, err) || failsOver(group, request, err)
   }
   // a get by key may have lacked the function's `this`, so its uncacheable result says nothing about a caller's own run
