@@ -68,7 +68,7 @@ export function getOrMake<V> (
   if (cached !== MISS) reportHit(report, group)
   if (isDone) return cached
   const maker = makerOf()
-  // a get is refused at once, and keeps nothing of this call until its caller hears of that
+  // a get is refused at once, and keeps nothing of this call until its caller hears of the refusal
   if (cached === MISS && group.budget.refusal(currentLoad() !== undefined) !== undefined) {
     return new Batch(group.reader, [key], 'value').run(undefined, begunAt) as Promise<V>
   }
@@ -132,7 +132,7 @@ class RunningCall<V> {
     return getUnshared(group, key, maker, 'all', wait, () => { warnOfInference(maker.inference?.(), 'discarded') })
   }
 
-  /** Does not begin after the caller has left, and gives nobody a result after that. */
+  /** Does not begin after the caller has left, and gives nobody a result that comes later. */
   private makeWhileWaiting (make: Maker<V>['make'], context: LoadContext<V>, unshare: () => void): Promise<V> {
     const { maker, call: { wait, caller } } = this
     if (!caller.isWaiting) {

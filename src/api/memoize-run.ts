@@ -52,7 +52,7 @@ export function runnerOf<V> (definition: Definition<V>, onUncached: (doubt: Doub
     try {
       setTags(tagsOfCall)
     } catch {
-      // that error shows the tags, which are usually made of the arguments
+      // the error of `setTags` shows the tags, which are usually made of the arguments
       const got = Array.isArray(tagsOfCall) ? `[${tagsOfCall.map(tag => typeof tag).join(', ')}]` : typeof tagsOfCall
       throw new InvalidParametersError(
         `tags of ${show(name)}: expected an array of well-formed, non-empty strings, got ${got}`)

@@ -57,7 +57,7 @@ interface GroupHost {
   readonly onTerms?: () => void
   /** What the `cache.write` that makes the current call has written so far. */
   readonly written?: {
-    /** Whether it has removed or set what any of these dependencies names. */
+    /** Whether the write has removed or set what any of these dependencies names. */
     hasWritten (dependencies: readonly string[]): boolean
     /** Whether its last write to any spelling of a key has set that very key. */
     hasSet (group: string, key: string, bytes: Uint8Array): boolean
@@ -76,7 +76,7 @@ export abstract class GroupState<V> {
   readonly host: GroupHost
   readonly clock: Clock
   readonly encoder: Encoder<V>
-  /** The group's values. Each read checks the read fence: while that is closed, it finds nothing. */
+  /** The group's values. A read finds nothing while the read fence is closed. */
   readonly memory: GroupMemory<V>
   /** The gets of this node's callers. They may wait for other members. */
   readonly gets: Flights<GetFlight | RunFlight> = new Flights(this)
@@ -223,7 +223,7 @@ export abstract class GroupState<V> {
 
   /**
    * The terms of this member may reach an owner later than its get does. Otherwise a read is outdated:
-   * 1. The owner answers with a miss, and a result is built from that.
+   * 1. The owner answers with a miss, and a result is built from the miss.
    * 2. The owner stores a fill of the key, of which this member hears nothing.
    * So an offer to make the value goes ahead of the get, which ends the owner's fills until the terms have arrived.
    */
@@ -337,7 +337,7 @@ export abstract class GroupState<V> {
     return this.settings.memoized !== undefined
   }
 
-  /** Whether `loadTimeout` only frees a key, and fails no call. That is the default for a memoized function. */
+  /** Whether `loadTimeout` only frees a key, and fails no call, as by default for a memoized function. */
   get outlastsTimeout (): boolean {
     return !this.settings.hasLoadTimeout && (this.isMemoized || this.ring.memoized !== undefined)
   }
@@ -408,7 +408,7 @@ export abstract class GroupState<V> {
     return member
   }
 
-  /** The owner of a key, unless that is this member or nobody. While it {@link isBypassed}, it asks no owner. */
+  /** The owner of a key, unless this member or nobody owns it. A group that {@link isBypassed} asks no owner. */
   remoteOwner (key: string): string | undefined {
     const owner = this.ring.owner(key)
     return owner === this.peers.self || this.isBypassed ? undefined : owner

@@ -25,7 +25,7 @@ export class Applier {
    * Whether a notification has to drop this member's own values. It drops the results again for a tag or a group that
    * the member had only found in a log, without a bar. Otherwise a read is outdated:
    * 1. This member wakes, and catches up on the removal of a tag.
-   * 2. It builds a page from the outdated row of a member that the removal has not reached yet.
+   * 2. This member builds a page from the outdated row of a member that the removal has not reached yet.
    */
   isNew ({ ticket, removal }: Announced): boolean {
     const part = this.#removalLog.partOf(ticket)

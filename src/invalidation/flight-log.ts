@@ -7,7 +7,7 @@ import { EVERY_GROUP, coveredTags, isExpiry, namesOf, removedSources, type Remov
 
 /** The log is trimmed when it has doubled, and has grown by this many names. */
 const TRIM_AFTER = 4_096
-/** The most names that an index keeps. Beyond that, the groups with the most removals count as cleared. */
+/** The most names that an index keeps. Beyond this number, the groups with the most removals count as cleared. */
 const MAX_NAMES = 131_072
 /** A name counts once more for each time that it has this many characters. */
 const LONG_NAME = 256

@@ -83,7 +83,7 @@ export class RemovalLog {
   readonly #byBulkKey = new RowIndex(MAX_RECENT_REMOVALS, REMOVALS_KEPT_FOR)
   /** This member does not know what was removed up to this time. */
   #incompleteUntil = -Infinity
-  /** When it last found the removal of a tag or a group in another member's log. */
+  /** When this member last found the removal of a tag or a group in another member's log. */
   #wideMissedAt = -Infinity
 
   /**
@@ -262,7 +262,7 @@ export class RemovalLog {
     return this.#byName.last
   }
 
-  /** When the log reached a {@link position}; -Infinity = it does not remember. */
+  /** When the log reached a {@link position}; -Infinity = the log does not remember. */
   timeAt (position: number): number {
     return position < this.#byName.first ? -Infinity : this.#byName.get(position, TIME)
   }
@@ -293,7 +293,7 @@ export class RemovalLog {
    * Returns what a member may have missed if it was last in contact `elapsed` milliseconds ago: a duration, because
    * clocks need not agree. Looks back two leases further, of which the second covers the time that messages travel:
    * 1. A removal is logged, and the member is notified.
-   * 2. The member does not hear that, but stays in contact otherwise.
+   * 2. The member does not hear the notification, but stays in contact otherwise.
    * 3. After a lease at most it is cut off. It measures from there, and would miss the removal.
    */
   missedIn (elapsed: number): Pick<Report, 'missed' | 'forgotten'> {

@@ -60,8 +60,7 @@ export class Arena {
 
   /**
    * An allocation that is too long to share a block, or for which the limit allows no further block, gets a block of
-   * exactly its length.
-   * @returns its address
+   * exactly its length. @returns the allocation's address
    */
   allocate (length: number): number {
     const size = allocatedBytes(length)
@@ -110,7 +109,7 @@ export class Arena {
     return this.bytes > MAX_OVERHEAD * this.allocated + this.open.size * BLOCK_BYTES
   }
 
-  /** Moves an allocation from a partly used block to the one that is being filled. @returns its address afterwards */
+  /** Moves an allocation from a partly used block to the one that is being filled. @returns the new address */
   relocate (address: number): number {
     const block = this.blockAt(address)
     const filling = this.open.get(block.size)?.at(-1)

@@ -16,7 +16,10 @@ export type Clone = boolean | 'top'
 const KEPT_BYTES = 100
 
 export class DecodedValue<V> {
-  /** Bytes that keeping it adds to an entry. Infinity = it can be neither copied nor shared, so it has one caller. */
+  /**
+   * Bytes that keeping the value adds to an entry. Infinity = the value can be neither copied nor shared, so it has one
+   * caller.
+   */
   readonly cost: number
   /** {@link NodeMemory.time} of the last read but the first. */
   readAt = -Infinity

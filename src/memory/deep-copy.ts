@@ -64,7 +64,7 @@ export function copyableBytes (root: unknown): number {
   return bytes
 }
 
-/** The bytes of an object without its parts, which it adds to `parts`; Infinity = it cannot be copied. */
+/** The bytes of an object without its parts, which are added to `parts`; Infinity = the object cannot be copied. */
 function ownBytes (value: object, parts: unknown[]): number {
   const prototype = Object.getPrototypeOf(value) as object | null
   if (prototype === Object.prototype || isMadeOfProperties(prototype)) {

@@ -258,7 +258,7 @@ export class EntryTable<V> {
 
   /**
    * Adds an entry as the most recently used of a list. The caller then writes its key and value, and sets its times.
-   * @returns its slot
+   * @returns the entry's slot
    */
   add (
     list: number,
@@ -417,7 +417,10 @@ export class EntryTable<V> {
     return slot === list ? NONE : slot
   }
 
-  /** Counts the bundles of tags that have come or gone. @param before - {@link TagIndex.sharedBytes} before that */
+  /**
+   * Counts the bundles of tags that have come or gone.
+   * @param before - {@link TagIndex.sharedBytes} before the change
+   */
   private countShared (before: number): void {
     const more = this.tags.sharedBytes - before
     this.bytes += more

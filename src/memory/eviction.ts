@@ -83,7 +83,7 @@ export class Eviction<V> {
   private readonly ghosts = new GhostTable()
   /** The index of the decoded value that was checked last. */
   private checkedDecoded = 0
-  /** The entry whose decoded value needs the room. It is not evicted for that. */
+  /** The entry whose decoded value needs the room. This entry is not evicted to make the room. */
   private pinned = NONE
   /** Owned values that were used after this {@link NodeMemory.time} are not evicted. */
   private keepsUsedAfter = Infinity
@@ -142,7 +142,7 @@ export class Eviction<V> {
 
   /**
    * Call when an entry has become this member's own, and is in the list of new entries.
-   * @param took - milliseconds that its load took; undefined = it was not loaded here
+   * @param took - milliseconds that its load took; undefined = the value was not loaded here
    */
   admit (slot: number, took?: number): void {
     let uses = this.ghosts.take(this.table.hash[slot] as number)

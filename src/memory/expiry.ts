@@ -13,8 +13,8 @@ const BLOCK_SLOTS = 32
 /** Blocks that the timer scans in one go: about a millisecond, if all their entries have expired. */
 const BLOCKS_PER_STEP = 64
 /**
- * Milliseconds after its deadline from which the timer frees an entry. A key that is in use is loaded again before
- * that, and its entry tells the back-off that the key has loaded before.
+ * Milliseconds after its deadline from which the timer frees an entry. A key that is in use is loaded again within this
+ * time, and its entry tells the back-off that the key has loaded before.
  */
 const GRACE = 5_000
 /** Milliseconds after its deadline by which the timer frees an entry. The difference lets it free many at once. */
@@ -88,7 +88,7 @@ export class Expiry {
     return false
   }
 
-  /** @returns whether it has freed an entry */
+  /** @returns whether an entry was freed */
   private scanEarliest (now: number): boolean {
     const { tree, table } = this
     const blocks = tree.length / 2

@@ -64,7 +64,7 @@ export class GroupMemory<V> {
   /** What the last successful {@link get} has found. */
   hit: Hit = 'owned'
   hitDescription: Description | undefined = undefined
-  /** Its key, which is a variant if the plain key has the value of another version. */
+  /** The key of the last hit, which is a variant if the plain key has the value of another version. */
   hitKey = ''
   private readonly clock: Clock
   private readonly variantFor: GroupMemoryInit<V>['variantFor']
@@ -190,7 +190,10 @@ export class GroupMemory<V> {
     return !mayKeep ? 'copy' : ttl > 0 ? 'owned' : 'stale'
   }
 
-  /** Records a request of another member that was answered without {@link serve}. @returns whether it is popular */
+  /**
+   * Records a request of another member that was answered without {@link serve}.
+   * @returns whether the key is popular
+   */
   asked (key: string, now: number): boolean {
     const slot = this.slotOf(key, false, hash32(key))
     return slot !== NONE && this.stamp(slot, now)
@@ -498,7 +501,7 @@ export class GroupMemory<V> {
     return result
   }
 
-  /** Makes room for a new entry in memory and in the index. @returns whether it fits */
+  /** Makes room for a new entry in memory and in the index. @returns whether the entry fits */
   private makeRoom (hash: number, cost: number, victims: Victims | 'colder'): boolean {
     const eviction = this.eviction
     const last = this.table.lastOfFullChain(hash)

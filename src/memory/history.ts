@@ -37,7 +37,7 @@ const MAX_CAUSES = 1_024
 const UNIT = 100
 
 export class EndHistory {
-  /** What it counts towards the limits. */
+  /** What the history counts towards the limits. */
   bytes = 0
   readonly #node: NodeMemory
   readonly #capacity: () => number

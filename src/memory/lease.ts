@@ -283,7 +283,7 @@ export class MovingLease extends NewOwnerLease {
  *
  * This also holds for an owner that was killed, although contact with it ends before the ring changes:
  * 1. The owner dies.
- * 2. It is off the ring before this member's lease ends, so it has finished no removal unnoticed.
+ * 2. The owner is off the ring before this member's lease ends, so it has finished no removal unnoticed.
  * 3. The new owner is in contact with this member by then, and notifies it of later removals.
  * So the copies stay. Otherwise all members would fetch all their hot keys of that owner again at once.
  */

@@ -41,7 +41,7 @@ export class NodeMemory {
   private readonly compaction = this.visitSlots()
 
   /**
-   * @param maxBytes - undefined = a quarter of `available`, or the sum of the groups' own limits if that is more
+   * @param maxBytes - undefined = a quarter of `available`, or the sum of the groups' own limits, whichever is more
    * @param available - bytes that the process may take
    */
   constructor (maxBytes: number | undefined, available: number) {
@@ -52,7 +52,7 @@ export class NodeMemory {
     release(new Uint8Array(MIN_RELEASED_BYTES))
   }
 
-  /** Records a group's own `maxBytes`; 0 = it has none. The default limit grows to cover the sum. */
+  /** Records a group's own `maxBytes`; 0 = the group has none. The default limit grows to cover the sum. */
   reserve (group: string, bytes = 0): void {
     this.allReserved += bytes - (this.reserved.get(group) ?? 0)
     if (bytes === 0) this.reserved.delete(group)

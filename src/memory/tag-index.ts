@@ -18,7 +18,7 @@ export const NO_TAGS: readonly string[] = []
 // the fields of a posting
 const HASH = 0
 const SLOT = 1
-/** Its neighbours in the bucket. NEXT also links the free postings. */
+/** A posting's neighbours in the bucket. NEXT also links the free postings. */
 const NEXT = 2
 const PREVIOUS = 3
 /** The next posting of the same entry. */

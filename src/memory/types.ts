@@ -32,7 +32,7 @@ export interface Content {
   tags: Tags
   /** Holds the value, if that is at hand, until the first caller takes it. Copies of the content share this list. */
   decoded?: unknown[] | undefined
-  /** Milliseconds that it took to load; absent = it was not loaded here. */
+  /** Milliseconds that the load took; absent = the value was not loaded here. */
   took?: number
   /** Milliseconds since it was loaded. @default 0 */
   age?: number | undefined

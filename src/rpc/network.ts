@@ -123,8 +123,8 @@ export class Network {
   /**
    * Whether a peer answers within `timeout` milliseconds on the stream for requests, which is the one that matters. A
    * peer that is marked unreachable is pinged all the same. Otherwise:
-   * 1. Several members cut it off, for a removal that it did not acknowledge.
-   * 2. It is healthy and connected, but none of them asks it.
+   * 1. Several members cut a peer off, for a removal that it did not acknowledge.
+   * 2. The peer is healthy and connected, but none of them asks it.
    * 3. All consider it silent, and believe the first report of its death.
    */
   ping (id: string, timeout: number): Promise<boolean> {

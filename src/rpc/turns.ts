@@ -79,7 +79,7 @@ export class StreamTurns {
    * @param random - from 0 to 1
    * @param timeout - milliseconds after which the turn counts as failed
    * @param outlasts - the turn is only overdue then
-   * @returns what to send the peer; undefined = it cannot have the turn, which is released
+   * @returns what to send the peer; undefined = the peer cannot have the turn, which is released
    */
   add (key: string, turn: Turn, random: number, timeout: number, outlasts = false): Grant | undefined {
     if (this.isEnded || this.open.size >= MAX_WAITING_GETS) {

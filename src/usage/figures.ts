@@ -34,7 +34,7 @@ const RECENT = [
 /**
  * Figures of the process: cached bytes, their limit, and resident bytes; members that it sees; the longest delay of its
  * event loop in the last second; CPU time that it has used; gets of the last half minute that took longer than a
- * second; a number that changes when its {@link News} change, 0 = it sends no news.
+ * second; a number that changes when its {@link News} change, 0 = the process sends no news.
  */
 const OF_PROCESS = ['uptime', 'cached', 'maxBytes', 'rss', 'members', 'delay', 'cpu', 'recentSlow', 'news'] as const
 /**
@@ -114,9 +114,9 @@ const isHeld = object(['bytes', 'age', 'ttl'], {
   where: text as Validator<'main' | 'stale' | 'hot'>,
   tags: list(text),
   version: optional(text),
-  /** The groups and functions that it was built from, at any depth. */
+  /** The groups and functions that the value was built from, at any depth. */
   builtFrom: optional(list(text)),
-  /** Its dependencies on versions. */
+  /** The value's dependencies on versions. */
   versions: optional(list(text))
 })
 
@@ -135,7 +135,7 @@ const isEvent = object(['ago'], {
   /** 'dismiss': somebody said that a member which died is not expected back. */
   kind: text as Validator<'join' | 'leave' | 'fail' | 'dismiss'>,
   name: text,
-  /** Its peer id. */
+  /** The member's peer id. */
   id: text
 })
 
@@ -145,7 +145,7 @@ export type GroupHoldings = News['holdings'][number]
 /** The part of a member's report that changes seldom, and is sent only on request. */
 export type News = Valid<typeof isNews>
 const isNews = object([], {
-  /** Where its HTTP server listens, as `127.0.0.1:4580`; '' = it has none. */
+  /** Where the member's HTTP server listens, as `127.0.0.1:4580`; '' = there is none. */
   door: text,
   /** The latest first. */
   events: list(isEvent),

@@ -24,7 +24,7 @@ export async function findCached<V> (group: GroupState<V>, key: string): Promise
 
 /**
  * The key under which this process's version has its value, if there is one: the key itself, or a variant.
- * @returns no promise if this member's memory decides that, so that a later write cannot overtake the caller
+ * @returns no promise if this member's memory has the answer, so that a later write cannot overtake the caller
  */
 export function findOwnKey<V> (group: GroupState<V>, plain: string): string | Promise<string> {
   const { versions, memory, clock } = group

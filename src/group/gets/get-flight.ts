@@ -12,11 +12,11 @@ import type { MakeOffer } from '../turns/offer.ts'
 export type GetKind = 'plain' | 'make' | 'renew' | 'lock'
 
 export class GetFlight extends Flight<GetKind> {
-  /** Its outcome counts in the group's statistics. */
+  /** The flight's outcome counts in the group's statistics. */
   isCounted = true
-  /** Its request has not left yet; see {@link GroupReader.fetchAfter}. */
+  /** The flight's request has not left yet; see {@link GroupReader.fetchAfter}. */
   isHeldBack = false
-  /** It has waited for a set of this process; see {@link GroupReader.waitsForSet}. */
+  /** The flight has waited for a set of this process; see {@link GroupReader.waitsForSet}. */
   hasAwaitedSet = false
   /** Present if its callers can make the value. */
   offer: MakeOffer | undefined = undefined

@@ -207,7 +207,7 @@ export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
     return read
   }
 
-  /** Completes a flight with a member's answer, and keeps a local copy if that is allowed and worthwhile. */
+  /** Completes a flight with a member's answer, and keeps a local copy if one is allowed and worthwhile. */
   onAnswer (read: RemoteRead<V>, flight: GetFlight, value: Value | undefined, now: number): FailedRead | undefined {
     const { group } = this
     const { member } = read.attempt
@@ -236,7 +236,7 @@ export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
     }
     // Check the owner again. Otherwise:
     // 1. The ring changes.
-    // 2. The previous owner has not heard of that, and answers.
+    // 2. The previous owner has not heard of the change, and answers.
     // 3. The new owner removes the value, and waits for no lease of the previous owner. The copy is outdated.
     const isKept = value.mayKeep && hot !== false && (hot.promote === 'always' || value.isPopular) &&
       flight.mayKeep(tags) && group.ring.owner(key) === member

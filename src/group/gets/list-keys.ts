@@ -43,7 +43,7 @@ export function listedKeys<V> (
 export class KeyListing<V> {
   readonly #group: GroupState<V>
   readonly #prefix: string
-  /** It only grows: a member that is declared dead may be frozen, and come back with its values. */
+  /** The set only grows: a member that is declared dead may be frozen, and come back with its values. */
   readonly #holders = new Set<string>()
   readonly #listed = new Set<string>()
   /** Milliseconds for which the listing has waited for values to stop moving. */

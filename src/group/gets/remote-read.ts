@@ -85,7 +85,7 @@ export class RemoteRead<V> implements GetReceiver {
     return this.sent
   }
 
-  /** {@link Clock.now} when the request last left. The member has read its answers after that. */
+  /** {@link Clock.now} when the request last left. The member has read its answers after this time. */
   get sentAt (): number {
     return this.sent?.sentAt ?? -Infinity
   }

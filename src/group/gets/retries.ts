@@ -50,7 +50,7 @@ export class Retries<V> {
    * members may have a value from before that set. If the set takes longer than a hedge would wait, the value is made
    * here and not kept, or the get misses.
    *
-   * @returns whether it does
+   * @returns whether the get waits
    */
   waitsForSet (flight: GetFlight): boolean {
     const { group } = this
@@ -97,7 +97,10 @@ export class Retries<V> {
     earlier.whenOver(() => { void send() }, flight)
   }
 
-  /** Asks a member again if its answer may be older than a removal of this process. @returns whether it does */
+  /**
+   * Asks a member again if its answer may be older than a removal of this process.
+   * @returns whether the get is repeated
+   */
   repeatsIfOld (flight: GetFlight, attempt: GetAttempt, tags: Tags): boolean {
     const current = this.untilCurrent(flight, attempt.member, tags)
     if (current === undefined) return false
@@ -239,7 +242,7 @@ export class Retries<V> {
         flight.settle({ ...value, age: ageOf(value) })
         return
       }
-      // the members that load the group failed or could not be asked: that is an error, not a miss
+      // the members that load the group failed or could not be asked, which is an error, not a miss
       if (earlier !== undefined && ring.loadedUnder(key) !== undefined) {
         if (isLoadFailure(earlier)) throw earlier
         const { peerId, displayName } = this.group.member(ring.owner(key) ?? peers.self)

@@ -11,7 +11,7 @@ import type { TurnOrder } from '../turns/turn-order.ts'
 export class RunFlight<Kind extends string = 'run'> extends Flight<Kind> {
   /** Set while it waits for a slot, so that the loader has read nothing yet. */
   queued: QueuedLoad | undefined = undefined
-  /** Its loader has been called in this process. */
+  /** The loader has been called in this process. */
   hasBegun = false
   /** {@link Clock.now} when it got its slot, or else when it started. */
   since = 0
@@ -23,11 +23,11 @@ export class RunFlight<Kind extends string = 'run'> extends Flight<Kind> {
   wasAborted = false
   /** The waiters that may leave, and the holder of a load's turn. */
   callers = 0
-  /** It has outlasted `loadTimeout`, and goes on. Nobody joins it any more. */
+  /** The load has outlasted `loadTimeout`, and goes on. Nobody joins it any more. */
   isOverdue = false
   /** Gets the outcome of an overdue run, which has ended as a flight already. */
   onLateOutcome: OnResult | undefined = undefined
-  /** Its loader has read `signal`, and so may react to an abort. */
+  /** The loader has read `signal`, and so may react to an abort. */
   private hasSignal = false
   /** The last caller has aborted, but the loader could not be told. */
   private isAbandoned = false

@@ -86,7 +86,7 @@ export class LoadRun<V> {
   }
 
   /**
-   * Makes the loader's context. A loader may destructure that, so no function in it may need `this`.
+   * Makes the loader's context. A loader may destructure the context, so none of its functions may need `this`.
    * @param hasPrevious - false for `loadMany`
    */
   context<T extends object> (functions: T, hasPrevious = false): T & { readonly signal: AbortSignal } {

@@ -1,4 +1,5 @@
-// A load keeps its slot while it waits for other keys, because it may hold a connection meanwhile. Left at that:
+// A load keeps its slot while it waits for other keys, because it may hold a connection meanwhile. Without a further
+// rule:
 // 1. Loads take all slots.
 // 2. Each of them gets another key of the group, directly or through other groups and processes.
 // 3. The loads of those keys wait for a slot, and all time out.
@@ -125,7 +126,7 @@ export class NestedLoads<V> {
     return others
   }
 
-  /** Runs the queued load of a key under the slot of `lender`. @returns whether its slot is lent now */
+  /** Runs the queued load of a key under the slot of `lender`. @returns whether the slot is lent now */
   private lend (lender: WatchedLoad, { group, key }: KeyOfGroup): boolean {
     const { name, cycles } = this.group
     if (lender.isLending) return true

@@ -67,8 +67,8 @@ export class OverdueLoads<V> {
   }
 
   /**
-   * Moves those who have joined a load to a second one, and resolves when that ends. Whichever load brings a value
-   * first answers the waiters of both.
+   * Moves those who have joined a load to a second one, and resolves when the second ends. Whichever load brings a
+   * value first answers the waiters of both.
    */
   private async repeat (first: LoadFlight): Promise<void> {
     const { group } = this

@@ -61,7 +61,7 @@ export class Inherited {
 
   /**
    * Returns the tags of a value: its own, and then the inherited ones. Collapses as little as brings those down to
-   * `room`. They stay more if that is impossible.
+   * `room`. More remain if they cannot be collapsed so far.
    */
   list (own: readonly string[], room: number): string[] {
     this.#addBundledTags()

@@ -30,7 +30,7 @@ export interface ReadValue {
   readonly age?: number | undefined
   /** See {@link Description.ownersTtl}. */
   readonly ownersTtl?: number | undefined
-  /** It is a result, although it has no version. */
+  /** The value is a result, although it has no version. */
   readonly isResult?: boolean
 }
 
@@ -76,8 +76,7 @@ export class Lifetime {
 
   /**
    * The ttl of a result, with its jitter.
-   * @param own - the ttl that it has by itself
-   * @returns undefined if nothing shortens that
+   * @param own - the result's own ttl @returns undefined if nothing shortens the ttl
    */
   shorten (own: number, random: number, now: number): number | undefined {
     // results with equal ttls differ by their jitter, which must not add up over the levels

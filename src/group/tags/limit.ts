@@ -43,7 +43,7 @@ interface LoadedValue {
  * Returns all tags and dependencies of a value that was loaded.
  *
  * @param keys - the number of keys in its run
- * @returns undefined if it was built from so many groups that even those do not fit
+ * @returns undefined if the value was built from so many groups that not even the groups fit
  */
 export function tagsOfLoaded<V> (
   group: GroupState<V>, { key, tags, version, deadline }: LoadedValue, read: Dependencies | undefined, keys: number

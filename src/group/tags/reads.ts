@@ -1,5 +1,5 @@
 // What this process knows about the reads of one group: whether its values have tags, and which groups its loads read.
-// That decides whether a caller waits for a load in progress; see api/memoize-in-write.ts and flights.ts.
+// These facts decide whether a caller waits for a load in progress; see api/memoize-in-write.ts and flights.ts.
 
 import { anyKeyDependency, groupDependency, groupId } from '../../base/dependencies.ts'
 import type { Clock } from '../../util/clock.ts'

@@ -14,7 +14,7 @@ export interface Maker<V> {
   readonly tags?: readonly string[] | undefined
   /** @param unshare - declares that the outcome is for this caller alone: it is not kept, and the others try again */
   make (this: void, context: LoadContext<V>, unshare: () => void): V | Promise<V>
-  /** As `make`, without anything of the caller's request. Absent if `make` may use that; see api/call.ts. */
+  /** As `make`, without anything of the caller's request. Absent if `make` may use the request; see api/call.ts. */
   readonly makeInBackground?: Maker<V>['make'] | undefined
   /** As `make`, for a run in the caller's context whose result is not stored. @default make */
   readonly makeInRequest?: Maker<V>['make']

@@ -8,7 +8,7 @@ import type { LoadTask } from '../loads/load-calls.ts'
 
 /**
  * Fetches a loader's `previous`. It is withheld if the value is removed while the load waits for a slot, and after any
- * such wait if this member would not hear of that.
+ * such wait if this member would not hear of a removal.
  */
 export async function fetchPrevious<V> (
   group: GroupState<V>, owner: string, flight: Flight

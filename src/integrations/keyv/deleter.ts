@@ -1,4 +1,4 @@
-// Removes keys, and reports whether they had values, as Keyv expects. A removal does not tell that, so the owners are
+// Removes keys, and reports whether they had values, as Keyv expects. A removal has no such result, so the owners are
 // asked just before it. Those questions never delay the removal, or make it fail.
 
 import { nextRound } from '../../util/clock.ts'

@@ -17,8 +17,8 @@ import type { Claim, Group, GroupOptions, SetOptions } from '../../base/types/gr
 import type { Groupcache } from '../../base/types/groupcache.ts'
 
 /**
- * Milliseconds that others wait for a value that cache-manager makes, or WAIT_FACTOR times its last duration if that is
- * more. The store does not learn when the function fails.
+ * Milliseconds that others wait for a value that cache-manager makes, or WAIT_FACTOR times its last duration, whichever
+ * is more. The store does not learn when the function fails.
  */
 const MIN_WAIT = 5_000
 const WAIT_FACTOR = 2
@@ -272,7 +272,9 @@ export class KeyvGroupcache extends EventEmitter {
     return this.#group.getMany(keys.map(key => this.#id(key))).catch(this.#readFailed)
   }
 
-  /** @param expiry - from Keyv 5 the ttl in milliseconds, from Keyv 6 the expiry time; absent = it never expires */
+  /**
+   * @param expiry - from Keyv 5 the ttl in milliseconds, from Keyv 6 the expiry time; absent = the value never expires
+   */
   async set (key: string, value: unknown, expiry?: number): Promise<boolean> {
     const id = this.#id(key)
     // a `set` of another caller does not use the claim of `wrap()`. So its value is kept even after a removal, and the

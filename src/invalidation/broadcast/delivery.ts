@@ -1,8 +1,8 @@
 // Delivers the request of one round, and decides when a peer that does not acknowledge it counts as silent.
 //
 // This member waits at least MAX_STANDSTILL for each peer, because connecting may take time. A peer that is frozen for
-// longer resyncs before it answers anything. After that, this member waits as long as the peer is in contact, but for
-// INVALIDATION_TIMEOUT at most. Then it cuts the peer off, and waits until the peer's lease ends or the peer
+// longer resyncs before it answers anything. After MAX_STANDSTILL, this member waits as long as the peer is in contact,
+// but for INVALIDATION_TIMEOUT at most. Then it cuts the peer off, and waits until the peer's lease ends or the peer
 // acknowledges after all. Leases end in real time, while the other waits count only the time in which this process
 // runs.
 //
@@ -99,8 +99,8 @@ export class Delivery {
   }
 
   /**
-   * A thread passes no BAR on. So in a later round, its receipt counts only when there is nobody to pass it on to. That
-   * may be a moment later, if one of the member's peers is stopping.
+   * A thread passes no BAR on. So in a later round, its receipt counts only when there is nobody to pass it on to,
+   * which may be a moment later if one of the member's peers is stopping.
    */
   async #mail (peer: string): Promise<void> {
     const { view, awake } = this.#ports

@@ -38,7 +38,9 @@ export interface Broadcast {
   /** Undefined at the leader. */
   source: Source | undefined
   state: 'open' | LiftRequest['outcome']
-  /** The peers that this member notifies, each with the member that waits for that; undefined = it has finished. */
+  /**
+   * The peers that this member notifies, each with the member that waits for the notification; undefined = finished.
+   */
   readonly notified: Map<string, string | undefined>
   readonly acknowledged: Set<string>
   isEased: boolean
@@ -62,7 +64,7 @@ export interface BarRound {
 
 /**
  * An acknowledgement has the hashes of the peers that are not covered. 'gone' = the peer's process has ended for
- * certain. 'silent' = it is cut off, and its lease has ended.
+ * certain. 'silent' = the peer is cut off, and its lease has ended.
  */
 export type Answer = readonly number[] | 'gone' | 'silent'
 
@@ -135,7 +137,7 @@ export class Machine {
    * Does this member's part in the first round. The request names the peers that are covered, and this member passes it
    * on to its other peers, or names them to the leader. Otherwise a read is outdated:
    * 1. A newcomer has met this member, but not the leader.
-   * 2. It takes a value from this member, and the removal completes without it.
+   * 2. The newcomer takes a value from this member, and the removal completes without it.
    */
   onBar (
     { id, removals, covered }: BarRequest, from: RequestOrigin, isFirst: boolean,

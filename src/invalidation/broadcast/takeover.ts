@@ -97,8 +97,8 @@ export class Takeover {
    * A stalled leader has applied its removals, so they can be completed without it, unless it has peers that this
    * member does not know. Otherwise a read is outdated:
    * 1. The leader stalls before it has notified such a peer, and the others lift their bars.
-   * 2. It wakes, and builds a page from that peer's outdated row.
-   * 3. It does not store that page, but another member builds on it.
+   * 2. The leader wakes, and builds a page from that peer's outdated row.
+   * 3. The leader does not store that page, but another member builds on it.
    */
   #onStall (leader: string): void {
     const { machine, peers } = this.#parts

@@ -37,7 +37,9 @@ export interface CaughtUp extends Pick<Report, 'isResyncing'> {
 export class CatchUp {
   /** When this node last dropped everything. It may have missed removals before. */
   emptiedAt = -Infinity
-  /** When it last did so because a peer's log was too short. No later catch-up reaches further back. */
+  /**
+   * When this node last dropped everything because a peer's log was too short. No later catch-up reaches further back.
+   */
   #droppedAt = -Infinity
   readonly #ports: Ports
   readonly #removals: RemovalLog
@@ -47,11 +49,11 @@ export class CatchUp {
   /** The members that have reported which removals this node missed. */
   readonly #caughtUp = new Set<string>()
   #startedAt = 0
-  /** When this node met its first member. Before that, it had nobody to take values over from. */
+  /** When this node met its first member. Until then, it had nobody to take values over from. */
   #firstMetAt: number | undefined
   /** The members that joined within JOIN_TIME of the first member. At most MAX_MEMBERS. */
   readonly #initialMembers = new Set<string>()
-  /** The peers that this node knew of when it first took over a value; undefined = it has taken over none. */
+  /** The peers that this node knew of when it first took over a value; undefined = none was taken over. */
   #knownAtTakeOver: ReadonlySet<string> | undefined
 
   /** @param isUnnotified - see {@link ReadFence.isUnnotified} */
@@ -116,8 +118,8 @@ export class CatchUp {
   }
 
   /**
-   * Whether this node has caught up with each owner. It should take over no values before that. Otherwise a value is
-   * lost:
+   * Whether this node has caught up with each owner. The node should take over no values until then. Otherwise a value
+   * is lost:
    * 1. A key is set.
    * 2. This node joins, and gets the new value from the owner.
    * 3. Another member reports that set as a missed removal, and this node drops the value.
@@ -152,7 +154,7 @@ export class CatchUp {
    * with the members that own keys. Otherwise a value is lost:
    * 1. A key is removed.
    * 2. This node joins, and stores a new value.
-   * 3. It hears of the removal, and drops that value.
+   * 3. This node hears of the removal, and drops that value.
    *
    * @returns undefined = there is nothing to wait for
    */
@@ -352,7 +354,7 @@ export class CatchUp {
    * 1. A and B are partitioned.
    * 2. B removes a key.
    * 3. This node starts next to A, and takes over what A still has.
-   * 4. It meets B, asks only for the removals since its own start, and keeps the removed value.
+   * 4. This node meets B, asks only for the removals since its own start, and keeps the removed value.
    */
   #isInitial (id: string): boolean {
     return this.isJoining || this.#initialMembers.has(id)

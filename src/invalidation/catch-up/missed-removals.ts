@@ -49,7 +49,7 @@ export class MissedRemovals {
   }
 
   /**
-   * Resolves when this member's peers know the removals that it has missed. The gets of a new stream wait for that.
+   * Resolves when this member's peers know the removals that it has missed. The gets of a new stream wait until then.
    * Otherwise a read is outdated:
    * 1. This member and B are cut off, and A completes the removal of a tag.
    * 2. This member is back, and catches up. A, which has lifted its bar, asks it for a page.

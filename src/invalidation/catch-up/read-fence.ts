@@ -1,6 +1,6 @@
 // Whether this process may answer from memory. A process that was frozen may not: meanwhile the others may have
 // declared it dead, given its keys to another owner, and removed values that it still has. Nor may a process that
-// lacks its quorum; but nobody waits for that, because it may last.
+// lacks its quorum; but nobody waits for the quorum, because its lack may last.
 
 import { LEASE, MAX_STANDSTILL } from '../../util/time-windows.ts'
 import type { Clock, Timer } from '../../util/clock.ts'
@@ -18,13 +18,13 @@ interface ReadFenceInit {
 
 export class ReadFence {
   /**
-   * From this {@link Clock.now} on, removals wait for this process. Before that, it must neither serve values that
-   * other members own, nor let a get join an earlier request for one.
+   * From this {@link Clock.now} on, removals wait for this process. Until then, the process must neither serve values
+   * that other members own, nor let a get join an earlier request for one.
    */
   leasedFrom = -Infinity
   /** This process is a client without a lease, which is sent no BAR. */
   isUnnotified = false
-  /** This process has its quorum until this {@link Clock.now}; see quorum.ts. Infinity = it needs none. */
+  /** This process has its quorum until this {@link Clock.now}; see quorum.ts. Infinity = the process needs none. */
   quorumUntil = Infinity
   /** This process lacks its quorum, and is not about to regain it. */
   isCutOff = false
@@ -34,7 +34,7 @@ export class ReadFence {
   /** The fence is open until this {@link Clock.now}. A timer keeps moving it, unless the process is frozen. */
   private until = -Infinity
   private timer: Timer | undefined
-  /** How many catch-ups must finish before the fence opens again, and the promise of that. */
+  /** The number of catch-ups that keep the fence closed. */
   private pending = 0
   private reopened = Promise.withResolvers<void>()
 
@@ -92,8 +92,8 @@ export class ReadFence {
   }
 
   /**
-   * Catches up on missed removals, unless that is in progress already. Resolves when the fence is open again, also if
-   * something else has suspended it meanwhile.
+   * Catches up on missed removals, unless a catch-up is in progress already. Resolves when the fence is open again,
+   * also if something else has suspended it meanwhile.
    */
   resync (): Promise<void> {
     if (this.pending === 0) {

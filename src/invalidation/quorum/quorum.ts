@@ -55,7 +55,7 @@ export class Quorum {
   /** By member, since when it has been asked without success. */
   readonly #unansweredSince = new Map<string, number>()
   #startedAt = 0
-  /** Whether this member had the quorum when it last reported that; undefined = it has reported nothing. */
+  /** Whether this member had the quorum at its last report; undefined = there was no report. */
   #reported: boolean | undefined
   /** Since when this member has had enough votes to regain the quorum, but too few of them are from witnesses. */
   #unwitnessedSince: number | undefined

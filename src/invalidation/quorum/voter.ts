@@ -43,7 +43,7 @@ export class Voter {
     return !this.#ports.view.isClient(this.#ports.view.self)
   }
 
-  /** Gives a peer a vote for `duration` milliseconds. @returns its series, or NO_VOTE */
+  /** Gives a peer a vote for `duration` milliseconds. @returns the vote's series, or NO_VOTE */
   vote (holder: string, duration: number): number {
     if (!this.counts) return NO_VOTE
     const { clock, random } = this.#ports

@@ -56,7 +56,7 @@ export class EarlyWrites {
   /**
    * Resolves when a set or a touch may go to the key's owner. Without this wait, a value is lost:
    * 1. This node knows no other, and stores the value itself.
-   * 2. It meets the cluster, and hears of an earlier set of the key, which drops the value.
+   * 2. This node meets the cluster, and hears of an earlier set of the key, which drops the value.
    * An overdue set loses its value too, so the wait takes at most half of `maxWriteWait`.
    *
    * @returns undefined if there is nothing to wait for. The promise never rejects

@@ -108,7 +108,9 @@ export class PendingSet {
     if (this.state === 'stored') this.newValue = undefined
   }
 
-  /** Its last caller has left. If the owner has the value, the broadcast need not wait for a slow holder any more. */
+  /**
+   * The set's last caller has left. If the owner has the value, the broadcast need not wait for a slow holder any more.
+   */
   onCallerLeft (): void {
     this.neverRepeat()
     this.#onLeft?.('stored')

@@ -44,7 +44,7 @@ interface ArrivedSet {
   readonly sender: RequestOrigin
   readonly setting: Setting
   readonly at: number
-  /** It has had to wait for the key's previous owner, or has asked its sender already. */
+  /** The set has had to wait for the key's previous owner, or has asked its sender already. */
   hasWaited: boolean
   /** The result of {@link SetOwner.store}, once the value is stored. */
   stored: Promise<boolean> | undefined

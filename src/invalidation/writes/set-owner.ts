@@ -78,7 +78,7 @@ export class SetOwner {
     if (wasHeard) {
       // 1. The owner sends this member the value, and dies.
       // 2. This member begins to load the key.
-      // 3. It stores the value in place of the owner, and the load would overwrite it.
+      // 3. This member stores the value in place of the owner, and the load would overwrite it.
       removalLog.touch(announced)
       group.invalidate(announced.removal)
     }

@@ -116,8 +116,8 @@ export class WriteCalls {
   }
 
   /**
-   * Runs `work` for a caller. No closure in here refers to `work`, because that would keep the value of a replaced set
-   * in memory.
+   * Runs `work` for a caller. No closure in here refers to `work`, because such a closure would keep the value of a
+   * replaced set in memory.
    */
   run (group: string, work: (caller: Caller) => Promise<void>, options: WriteCallOptions = {}): Promise<void> {
     const { signal, setAt, maxWait = this.#ports.maxWriteWait ?? Infinity } = options

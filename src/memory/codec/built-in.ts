@@ -55,7 +55,7 @@ export function onlyReads (codec: Functions): boolean {
   return traitsOf(codec)?.copyingDecode === codec.decode
 }
 
-/** A codec's format: the built-in name, or else the name that its author gave it; '' = it has none. */
+/** A codec's format: the built-in name, or else the name that its author gave it; '' = the codec has no name. */
 export function formatOf<V> (codec: Codec<V>): string {
   return traitsOf(codec)?.format ?? codec.format ?? ''
 }

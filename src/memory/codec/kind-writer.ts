@@ -33,7 +33,7 @@ addExtension({
 
 /** From this depth on, the writer checks whether it visits the same objects over and over. */
 const TANGLED = 8
-/** It allows this many visits at that depth, and VISITS_PER_OBJECT more for each distinct object. */
+/** The writer allows this many visits at that depth, and VISITS_PER_OBJECT more for each distinct object. */
 const FREE_VISITS = 500_000
 const VISITS_PER_OBJECT = 10
 

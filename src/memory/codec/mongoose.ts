@@ -26,7 +26,9 @@ export function isModel (Class: unknown): Class is Model {
   return typeof Class === 'function' && 'modelName' in Class && 'hydrate' in Class
 }
 
-/** @returns the data and the projections for {@link hydrate}; undefined if that would not give an equal document */
+/**
+ * @returns the data and the projections for {@link hydrate}; undefined if hydrating would not give an equal document
+ */
 export function dehydrate (model: Model, document: Document): unknown[] | undefined {
   const { BSON } = model.base.mongo
   const parts = documentsIn(document)

@@ -22,7 +22,7 @@ export function isPlainText (text: string): boolean {
 
 /**
  * Whether an array has neither holes nor named properties.
- * @param names - its `Object.keys`, which lists named properties after the indexes
+ * @param names - the array's `Object.keys`, which lists named properties after the indexes
  */
 export function isPlainList (array: readonly unknown[], names: readonly string[] = Object.keys(array)): boolean {
   return names.length === array.length && (names.length === 0 || names[names.length - 1] === String(names.length - 1))

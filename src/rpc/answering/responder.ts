@@ -49,7 +49,7 @@ interface ResponderInit {
    * stream is aborted. Absent = ready at once.
    */
   ready?: Promise<unknown>
-  /** {@link Clock.now} when this node was last in touch with the peer, before the stream; absent = it never was. */
+  /** {@link Clock.now} when this node was last in touch with the peer, before the stream; absent = never. */
   contactBefore?: number | undefined
   /** @param reason - why the stream has ended; a ProtocolViolationError when the peer is at fault */
   onClose: (reason: Error) => void
@@ -72,7 +72,7 @@ export class Responder implements ReplyStream, OutboxOwner {
   /**
    * {@link Clock.now} when the peer was last heard, or answered before this end was ready. For LEASE after that it
    * counts on being notified of removals, member or not: after a catch-up it answers from memory again, and any other
-   * answer gives it a lease. That counts from its request, so a late answer does not extend it.
+   * answer gives it a lease. The lease counts from the peer's request, so a late answer does not extend it.
    */
   leasedAt = -Infinity
   /** No answer reaches the peer any more. */
@@ -331,11 +331,11 @@ export class Responder implements ReplyStream, OutboxOwner {
   }
 
   /**
-   * Returns the milliseconds without contact: the peer's figure or, on a newly opened stream, this node's own if that
-   * is larger. Otherwise:
+   * Returns the milliseconds without contact: the peer's figure or, on a newly opened stream, this node's own,
+   * whichever is larger. Otherwise:
    * 1. A machine is suspended, and its clocks with it.
    * 2. The others declare it dead, and remove values that it has.
-   * 3. It wakes, takes an hour for a moment, and does not hear of those removals.
+   * 3. The machine wakes, takes an hour for a moment, and does not hear of those removals.
    */
   private timeApart (elapsed: number): number {
     // the report covers the time until now, even if it has to wait in the outbox

@@ -35,7 +35,7 @@ export class LapsedRequest extends PendingRequest {
     this.stream.call(RELEASE, { group, id: readFrame(TURN, answer).id, failure: undefined }).catch(() => {})
   }
 
-  /** It was written already. */
+  /** The request was written already. */
   write (): void {}
 
   /** Nobody waits for it. */

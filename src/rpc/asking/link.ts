@@ -46,8 +46,8 @@ interface LinkEvents {
 }
 
 /**
- * How many streams this node opens to one peer: in a burst, and per second after that. A peer that does not count this
- * node as a member may end each stream at the next removal.
+ * How many streams this node opens to one peer: in a burst, and per second after the burst. A peer that does not count
+ * this node as a member may end each stream at the next removal.
  */
 const OPENINGS = { burst: 32, perSecond: 2.5 }
 
@@ -122,7 +122,7 @@ export class Link {
    * Like {@link requester}, but also tries a peer that is marked unreachable. Retries once if the host refuses, since
    * the refusal may predate this call:
    * 1. A process has died, and this node dials it.
-   * 2. It restarts, and loads a value.
+   * 2. The process restarts, and loads a value.
    * 3. The value is removed, and the process has to be notified.
    * 4. The refusal of step 1 arrives. The process would count as gone, and keep the value.
    */

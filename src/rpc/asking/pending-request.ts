@@ -22,17 +22,17 @@ export abstract class PendingRequest {
   id = 0
   /** {@link Clock.now} when it was written; it may have left later. */
   sentAt = 0
-  /** The lease under which it was sent has lapsed, so its answer proves no contact. */
+  /** The lease under which the request was sent has lapsed, so its answer proves no contact. */
   hasLapsed = false
-  /** When it was first repeated for that reason, by the awake clock. */
+  /** When the request was first repeated for a lapsed lease, by the awake clock. */
   repeatedAt: number | undefined = undefined
-  /** How many answers it still needs. */
+  /** How many answers the request still needs. */
   left = 1
   /** Whether any answer was a failure. */
   hasFailed = false
-  /** It has lost a stream before. */
+  /** The request has lost a stream before. */
   isLastTry = false
-  /** Its caller has stopped waiting. */
+  /** The caller has stopped waiting. */
   isAbandoned = false
   /** Called in place of {@link fail} when a stream gives no answer: it may send the request again. */
   onUnanswered: ((request: PendingRequest, err: Error) => void) | undefined = undefined

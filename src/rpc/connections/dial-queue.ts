@@ -13,7 +13,7 @@ const MAX_DIALS = 4
  */
 const PAUSE = TICK / 20
 /**
- * A process that is short of CPU time waits up to this many pauses for a dial. That is more rounds of the event loop
+ * A process that is short of CPU time waits up to this many pauses for a dial: more rounds of the event loop
  * than a handshake takes.
  */
 const MAX_PAUSES = 20

@@ -23,7 +23,7 @@ interface StreamOpenerInit {
   log: Logger
 }
 
-/** A stream for requests. @param via - the member that relays it; undefined = it is on a direct connection */
+/** A stream for requests. @param via - the member that relays it; undefined = the stream is on a direct connection */
 export interface Route { readonly stream: Stream, readonly via?: string | undefined }
 
 interface OpenEvents {
@@ -75,7 +75,7 @@ export class StreamOpener {
     // Open no stream for an attempt that is over. Otherwise:
     // 1. The dial waits for its turn.
     // 2. One attempt to open a stream after the other times out, or is relayed.
-    // 3. The dial succeeds. All those streams would open at once, and the peer would refuse this node for that.
+    // 3. The dial succeeds. All those streams would open at once, and the peer would refuse this node for the burst.
     const onConnected = (): void => { if (search.isOver || awake.now() > wantedUntil) throw new TooLateError() }
     const direct = dialler.openStream(peer, protocol, { timeout, onConnected }).then((stream): Route => ({ stream }))
     const hasEnded = direct.then(() => false, async (err: unknown) => {

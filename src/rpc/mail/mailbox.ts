@@ -62,7 +62,7 @@ export class Mailbox {
   empty (): void {
     const running = this.#running
     // Atomics.load would add a tenth to the cost of a hit. The thread has raised the counter before its receipt, which
-    // this caller can follow only through a system call or an atomic operation, so a plain read sees that too
+    // this caller can follow only through a system call or an atomic operation, so a plain read sees the change too
     if (running === undefined || running.counters.posted[0] === this.#taken) return
     for (let left = Atomics.load(running.counters.posted, 0) - this.#taken | 0; left > 0 && !this.#isApplying; left--) {
       const delivered = running.thread.receive()

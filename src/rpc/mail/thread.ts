@@ -31,7 +31,7 @@ export interface Delivered {
   readonly letter: Uint8Array | undefined
   /** {@link Clock.now} of its arrival. */
   readonly at: number
-  /** What it adds to {@link Counters.bytes}. */
+  /** What the letter adds to {@link Counters.bytes}. */
   readonly bytes: number
 }
 
@@ -86,8 +86,8 @@ export function useFrames (socket: LineSocket, onFrame: (frame: Buffer) => void)
 }
 
 /**
- * Receives letters. A receipt has the status if that has changed since the line's last receipt, and is empty otherwise.
- * An empty letter is a ping, which the main thread never sees.
+ * Receives letters. A receipt has the status if the status has changed since the line's last receipt, and is empty
+ * otherwise. An empty letter is a ping, which the main thread never sees.
  *
  * @returns the function that carries out an order
  */

@@ -22,7 +22,7 @@ export const OPEN_LINE: Message<LineSecrets, boolean> = {
 
 /** What a member's main thread had last published when a letter was in its mailbox. */
 export interface MailboxStatus {
-  /** Its peers that may keep values, each with {@link MemberRecord.since}, or 0 if that is unknown. */
+  /** The member's peers that may keep values, each with {@link MemberRecord.since}, or 0 for an unknown time. */
   readonly peers: Array<{ readonly id: string, readonly since: number }>
   /** The groups whose sets it accepts, each with the fingerprint of its ring. */
   readonly groups: Array<{ readonly name: string, readonly mark: number }>

@@ -36,8 +36,8 @@ export interface Message<Question, Answer> extends FrameBody<Question> {
   /** The name in metrics. */
   readonly name: string
   /**
-   * The version that introduced it, or the oldest supported one. A member ends the stream when it gets an unknown kind,
-   * so a member of an earlier version is never sent this one.
+   * The version that introduced the request, or the oldest supported one. A member ends the stream when it gets an
+   * unknown kind, so a member of an earlier version is never sent this one.
    */
   readonly since: Version
   readonly answer: FrameBody<Answer>

@@ -5,7 +5,7 @@ import { WHETHER, answer, type Message } from './message.ts'
 import type { Ticket } from '../../base/removal.ts'
 
 export interface Touch {
-  /** That of the set, if the owner has to make one. */
+  /** The ticket of the set, if the owner has to make one. */
   readonly ticket: Ticket
   readonly ttl: number
   /** Milliseconds for which the answer may wait for the replica. */

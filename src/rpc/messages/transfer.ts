@@ -23,7 +23,7 @@ export interface Offer {
   readonly role: typeof ROLES[number]
 }
 
-/** 'deferred' = the receiver has taken nothing, but may later. 'declined' = it has no use for such values. */
+/** 'deferred' = the receiver has taken nothing, but may later. 'declined' = the receiver has no use for such values. */
 const OUTCOMES = ['stored', 'deferred', 'declined'] as const
 
 export interface Receipt {
@@ -95,16 +95,17 @@ export const PULL: Message<Pull, Pulled> = {
 // These requests decide who takes a stopping member's position on the ring: see transfer/succession.ts.
 
 /**
- * Whether a cluster has existed for a while. 'other' = it belongs to another application; 'full' = it is old, but
- * the asker is not to wait for a position: the ring lacks an owner, or as many processes wait as there are positions.
+ * Whether a cluster has existed for a while. 'other' = the cluster belongs to another application; 'full' = the cluster
+ * is old, but the asker is not to wait for a position: the ring lacks an owner, or as many processes wait as there are
+ * positions.
  */
 export type ClusterAge = typeof AGES[number]
 
 const AGES = ['new', 'old', 'other', 'full'] as const
 
 /**
- * A joining process asks whether the cluster is old enough to wait for a stopping member's position. It names its
- * application; empty = its user named the cluster.
+ * A joining process asks whether the cluster is old enough to wait for a stopping member's position. The request names
+ * the application; empty = its user named the cluster.
  */
 export const ESTABLISHED: Message<string, ClusterAge> = {
   name: 'established',

@@ -34,7 +34,7 @@ export class Outbox {
     this.frames = new FrameWriter(budget)
     this.fast = new FastStream(stream, owner.onData)
     this.owner = owner
-    // the stream sends its own buffer in a microtask; our frames must come after that
+    // the stream sends its own buffer in a microtask; our frames must come after the buffer
     stream.addEventListener('drain', () => { rightAfter(() => { this.onDrain() }) })
   }
 

@@ -48,7 +48,7 @@ export class LongFrames {
     this.count(left)
   }
 
-  /** Drops a frame, unless its first part was sent already. @returns whether it did */
+  /** Drops a frame, unless its first part was sent already. @returns whether the frame was dropped */
   drop (id: number): boolean {
     const at = this.waiting.findIndex(frame => frame.id === id)
     if (at === -1) return false

@@ -44,7 +44,7 @@ const MAX_READS_BYTES = MAX_DETAILS_BYTES / 2
 
 /**
  * Encodes an error's plain-data properties other than its message: `code`, `status` and the like, even if inherited.
- * Includes its name or class name, unless that is 'Error', and the message of its innermost cause, for the log.
+ * Includes its name or class name, except for 'Error', and the message of its innermost cause, for the log.
  */
 function detailsOf (thrown: unknown, reads: readonly string[] = []): Uint8Array | undefined {
   const details: Record<string, unknown> = reads.length === 0 ? {} : { [READS]: fittingReads(reads) }
