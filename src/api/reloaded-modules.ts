@@ -13,7 +13,7 @@ import type { GroupcacheOptions, StandaloneGroupcache } from '../base/types/grou
 export const CHECKED_CALLERS = 5
 
 /** One function in the stack of a call. */
-interface Frame {
+interface StackFrame {
   /** The file, without the query by which a server has it imported again. */
   readonly module: string
   /** Differs if the module has another query or other code. */
@@ -25,7 +25,7 @@ interface Frame {
 interface Creation {
   /** The options in which the members of a test may differ. */
   readonly options: string
-  readonly frames: readonly Frame[]
+  readonly frames: readonly StackFrame[]
   readonly cache: WeakRef<StandaloneGroupcache>
 }
 
@@ -50,7 +50,7 @@ export async function createWithReloadCheck (
   return cache
 }
 
-function warnIfReloaded (before: readonly Frame[], now: readonly Frame[]): void {
+function warnIfReloaded (before: readonly StackFrame[], now: readonly StackFrame[]): void {
   const reloaded = now.find(({ module, version, topLevelAt }) => before.some(old =>
     old.module === module && (old.version !== version || (topLevelAt !== undefined && old.topLevelAt === topLevelAt))))
   if (reloaded === undefined) return
@@ -66,7 +66,7 @@ function warnIfReloaded (before: readonly Frame[], now: readonly Frame[]): void 
 /** Other engines than V8 lack some of these methods. */
 type CallSite = NodeJS.CallSite & Partial<Record<'getScriptHash', () => string>>
 
-function frameOf (site: Partial<CallSite>): Frame[] {
+function frameOf (site: Partial<CallSite>): StackFrame[] {
   const url = site.getScriptNameOrSourceURL?.() ?? site.getFileName?.() ?? ''
   if (url === '') return []
   // the function that a module's code is wrapped in begins with the script, or in an `eval` after a parenthesis
