@@ -243,7 +243,9 @@ export class Broadcaster {
    * @param failures - receives their errors
    * @returns undefined = this member has to lead: there is no other leader, or none with a large enough quorum
    */
-  async #askLeaders (leaders: string[], submission: Submission, failures: unknown[]): Promise<BroadcastEnd | undefined> {
+  async #askLeaders (
+    leaders: string[], submission: Submission, failures: unknown[]
+  ): Promise<BroadcastEnd | undefined> {
     const { view, log, quorum = 0 } = this.#ports
     const { applier, removalLog } = this.#parts
     const before = failures.length
