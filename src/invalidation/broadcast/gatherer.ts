@@ -11,7 +11,7 @@ import type { BroadcastEnd } from '../../rpc/messages/invalidation.ts'
 /** @param removals - they fit into a frame, and either all of them are of keys, or none is */
 export type Submit = (removals: readonly Announced[]) => Promise<BroadcastEnd>
 
-interface Frame {
+interface GatheredFrame {
   readonly removals: Announced[]
   weight: number
   readonly outcome: PromiseWithResolvers<BroadcastEnd>
@@ -22,8 +22,8 @@ interface Frame {
  * @param throttle - makes it merge those of a longer time
  */
 export function gathering (submit: Submit, throttle: (flush: () => void) => () => void): Submit {
-  const ofKeys: Frame[] = []
-  const ofTags: Frame[] = []
+  const ofKeys: GatheredFrame[] = []
+  const ofTags: GatheredFrame[] = []
   const flushLater = oncePerTick(throttle(() => {
     for (const { removals, outcome } of [...ofKeys.splice(0), ...ofTags.splice(0)]) outcome.resolve(submit(removals))
   }))
