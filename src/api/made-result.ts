@@ -1,5 +1,5 @@
-// A result that an integration makes and stores itself, as `wrap()` does. Like that of a load, it belongs to the version
-// of its code, and ends with all that it has read.
+// A result that an integration makes and stores itself, as `wrap()` does. Like a load's result, it belongs to the
+// version of its code, and ends with all that it has read.
 
 import { keyDependency } from '../base/dependencies.ts'
 import { LoadError } from '../base/errors.ts'

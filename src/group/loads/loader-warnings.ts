@@ -27,7 +27,7 @@ export function warnOfShortenedTtl (group: string, source: string): void {
 /** @param target - the group of the key that was read and written */
 export function warnOfOwnWrite (group: string, target: string): void {
   const message = `a load of ${show(group)} both reads and writes a key of ${show(target)}. That ends its own ` +
-    'result, so a call that writes runs uncached. Use the written value without reading it, write outside the load, or ' +
-    `give ${show(target)} the option \`passOn: false\``
+    'result, so a call that writes runs uncached. Use the written value without reading it, write outside the load, ' +
+    `or give ${show(target)} the option \`passOn: false\``
   warnOnce('GROUPCACHE_UNCACHED_METHOD', message, `writes of ${group}`)
 }
