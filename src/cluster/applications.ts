@@ -45,9 +45,15 @@ export function applicationOf (
   if (script === undefined || script === '') return undefined
   const path = resolve(folder, script)
   const isTool = path.split(sep).includes('node_modules')
-  const isFolder = (process as Partial<NodeJS.Process>).permission?.has('fs.read', path) !== false &&
-    existsSync(path + sep)
-  for (let at = isTool ? folder : isFolder ? path : dirname(path); ; at = dirname(at)) {
+  return searchName(isTool ? folder : isFolder(path) ? path : dirname(path), script, nameOf)
+}
+
+function isFolder (path: string): boolean {
+  return (process as Partial<NodeJS.Process>).permission?.has('fs.read', path) !== false && existsSync(path + sep)
+}
+
+function searchName (start: string, script: string, nameOf: typeof packageName): string {
+  for (let at = start; ; at = dirname(at)) {
     const name = nameOf(at) ?? (at === dirname(at) ? basename(script) : undefined)
     if (name !== undefined) return Buffer.byteLength(name) <= MAX_NAME_BYTES ? name : hash('sha256', name)
   }
@@ -55,8 +61,19 @@ export function applicationOf (
 
 let own: { readonly name: string | undefined } | undefined
 
-/** The application of this process. PM2 starts the main script from a script of its own. */
+/** PM2 starts the main script from a script of its own. */
+function mainScript (): string | undefined {
+  return process.env.pm_exec_path ?? process.argv[1]
+}
+
+/** The application of this process. */
 export function thisApplication (): string | undefined {
-  own ??= { name: applicationOf(process.env.pm_exec_path ?? process.argv[1], process.cwd()) }
+  own ??= { name: applicationOf(mainScript(), process.cwd()) }
   return own.name
+}
+
+/** Under `node .`, release 1.0 began its search above the folder, and its saved values have the name that it found. */
+export function formerApplication (): string | undefined {
+  const script = mainScript()
+  return script !== undefined && isFolder(script) ? searchName(dirname(script), script, packageName) : undefined
 }

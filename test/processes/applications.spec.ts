@@ -7,9 +7,10 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { addressOf, startNode, stopNodes } from '../support/nodes.ts'
+import { buildReleased, hasReleased } from '../support/released.ts'
 import { until } from '../support/until.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
@@ -61,6 +62,25 @@ describe('an application without a cluster name', function () {
       console.log(JSON.stringify({ members: cache.members.length, users, warnings }))
       await cache.stop()`)
   }
+
+  it('opens the folder that release 1.0 has written under `node .`, although its name has changed', async function () {
+    if (!hasReleased()) this.skip()
+    const own = join(folder, 'app')
+    await mkdir(own)
+    await writeFile(join(own, 'package.json'), JSON.stringify({ name: 'shop', type: 'module' }))
+    async function runWith (library: URL): Promise<string> {
+      await writeFile(join(own, 'index.js'), `import { createGroupcache } from '${library.href}dist/index.js'
+        const cache = await createGroupcache({ listen: ['127.0.0.1:0'], discovery: [], folder: 'saved', log: false })
+        const carts = cache.group('carts', {})
+        await cache.ready({ allowAlone: true })
+        console.log(await carts.get('ada'))
+        await carts.set('ada', 'tea')
+        await cache.stop()`)
+      return (await promisify(execFile)(process.execPath, ['.'], { cwd: own })).stdout.trim()
+    }
+    expect([await runWith(await buildReleased()), await runWith(pathToFileURL(ROOT))])
+      .to.deep.equal(['undefined', 'tea'])
+  })
 
   it('does not join a different application, and both warn once about what to set', async () => {
     const warnings: string[] = []
