@@ -1,4 +1,4 @@
-// A result that an integration makes and stores itself, as `wrap()` does. Like a load's result, it belongs to the
+// A result that an integration makes and stores itself, as `wrap()` does. Like that of a load, it belongs to the
 // version of its code, and ends with all that it has read.
 
 import { keyDependency } from '../base/dependencies.ts'
@@ -71,7 +71,8 @@ export class MadeResult<V = unknown> implements Disposable {
     // the given ttl has its jitter already
     const ttl = Math.min(lifetime?.shorten(given.ttl, 0, now) ?? given.ttl, isBrief ? BRIEF_TTL : Infinity)
     const tags = this.#allTags(given.tags, lifetime?.deadlineAfter(ttl, now))
-    return this.#stored = { ttl: tags === undefined || ttl === 0 ? -1 : ttl, tags: [...tags ?? [BRIEF_TAG]] }
+    this.#stored = { ttl: tags === undefined || ttl === 0 ? -1 : ttl, tags: [...tags ?? [BRIEF_TAG]] }
+    return this.#stored
   }
 
   /** Makes the load around the current call depend on the outcome of the run. */

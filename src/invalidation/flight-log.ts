@@ -168,9 +168,8 @@ export class FlightLog {
   /** Each yields the positions that it may still ask about. */
   readonly readers = new Set<{ positions (): Iterable<number> }>()
   readonly #logs: Record<Effect, EffectLog> = { removed: new EffectLog(), stale: new EffectLog() }
-  readonly #bars = new Set<LoggedSpan>()
-  /** Removals that are certain to have a raised bar. */
-  readonly #barred = new Set<Removal>()
+  /** The raised bars, each under its removal, or under itself if that has a bar already. */
+  readonly #bars = new Map<Removal | LoggedSpan, LoggedSpan>()
   #position = 0
   /** The last position at which a removal was applied, or a bar lifted. */
   #changedAt = -1
@@ -188,21 +187,20 @@ export class FlightLog {
   add (removal: Removal): void {
     const position = this.#changedAt = this.#position
     // a removal is usually applied under its own bar, which says all there is to log
-    if (this.#barred.has(removal)) return
+    if (this.#bars.has(removal)) return
     this.#push({ removal, from: position, until: position, isIndexed: false })
   }
 
   /** Logs a removal that stays in force. @returns a function that lifts its bar */
   raise (removal: Removal): () => void {
     const bar = { removal, from: this.#position, until: Infinity, isIndexed: false }
-    this.#bars.add(bar)
-    this.#barred.add(removal)
+    if (this.#bars.getOrInsert(removal, bar) !== bar) this.#bars.set(bar, bar)
     this.#push(bar)
     return () => { this.#lift(bar) }
   }
 
   liftAll (): void {
-    for (const bar of this.#bars) this.#lift(bar)
+    for (const bar of this.#bars.values()) this.#lift(bar)
   }
 
   /** Whether no removal at all has been in force since a position. */
@@ -222,8 +220,8 @@ export class FlightLog {
   }
 
   #lift (bar: LoggedSpan): void {
-    if (!this.#bars.delete(bar)) return
-    this.#barred.delete(bar.removal)
+    if (bar.until < Infinity) return
+    this.#bars.delete(this.#bars.get(bar.removal) === bar ? bar.removal : bar)
     bar.until = this.#changedAt = this.#position
     if (bar.isIndexed) this.#push(bar)
   }

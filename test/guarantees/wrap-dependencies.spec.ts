@@ -154,7 +154,7 @@ describe('Keyvs that share a group', () => {
     const warnings = await warningsOf('GROUPCACHE_SHARED_STORE', async () => {
       const tokens = new Keyv({ store: new KeyvGroupcache(cache, { passOn: false }), namespace: 'tokens' })
       const prices = new Keyv({ store: new KeyvGroupcache(cache), namespace: 'prices' })
-      const page = cache.memoize('page', async () => await tokens.get('api') ?? await prices.get('tea'))
+      const page = cache.memoize('page', async () => await tokens.get<number>('api') ?? await prices.get<number>('tea'))
       await prices.set('tea', 1)
       await page()
       await prices.set('tea', 2)

@@ -108,12 +108,14 @@ export class PeerMailbox {
     if (this.line === undefined) return answer
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     const write = { since: this.#awake.now() }
-    const task = (): void => { instead().then(outcome => { if (outcome) resolve(outcome.result) }, reject) }
-    answer.then(resolve, reject)
-    whenSettled(promise, () => {
+    const end = (): void => {
       this.#writes.delete(write)
       this.#tasks.delete(task)
-    })
+    }
+    const succeed = (result: T): void => { end(); resolve(result) }
+    const fail = (err: unknown): void => { end(); reject(err) }
+    const task = (): void => { instead().then(outcome => { if (outcome) succeed(outcome.result) }, fail) }
+    answer.then(succeed, fail)
     this.#writes.add(write)
     this.#writeTimer ??= this.#awake.setTimeout(this.#checkWrites, this.delay)
     if (this.isBlocked) task()
