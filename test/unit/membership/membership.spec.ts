@@ -198,6 +198,16 @@ describe('the membership', () => {
   })
 })
 
+describe('a table', () => {
+  it('has only the metadata of a third owner that its receiver uses', () => {
+    const { membership } = start()
+    const used = { lease: 'held', role: 'owner', label: 'host:1' }
+    const described = (id: string): MemberRecord => ({ ...alive(id), ...used, release: 'r', protocol: '1.9.0' })
+    for (const id of ['x', 'y']) membership.learn(id, [described(id)])
+    expect(membership.tableFor('x').slice(1)).to.deep.equal([described('x'), { ...alive('y'), ...used }])
+  })
+})
+
 describe('a goodbye', () => {
   it('also goes to a peer that was sent the table, and is no member yet', async () => {
     const { membership, connected, confirms } = await startWith(['x'])
