@@ -4,11 +4,14 @@
 import { keyDependency } from '../base/dependencies.ts'
 import { LoadError } from '../base/errors.ts'
 import { readsOf, withReads } from '../base/failure-reads.ts'
-import { Dependencies, currentDependencies, recording } from '../group/tags/dependencies.ts'
+import { listOf } from '../base/packed-tags.ts'
+import { plainKey } from '../base/variants.ts'
+import { Dependencies, currentDependencies, recording, type Recorder } from '../group/tags/dependencies.ts'
 import { BRIEF_TTL } from '../group/tags/lifetime.ts'
 import { tagsOfLoaded } from '../group/tags/limit.ts'
 import { BRIEF_TAG } from '../util/reserved-tags.ts'
 import type { GroupState } from '../group/group-state.ts'
+import type { Reads } from '../group/tags/reads.ts'
 
 /** A negative ttl means that the value is not stored. */
 interface TtlAndTags { ttl: number, tags: string[] }
@@ -21,6 +24,7 @@ export class MadeResult<V = unknown> implements Disposable {
   #isRunning = true
   #failure: LoadError | undefined
   #stored: TtlAndTags | undefined
+  #watcher: (() => void) | undefined
 
   constructor (group: GroupState<V>, key: string) {
     this.#group = group
@@ -33,7 +37,7 @@ export class MadeResult<V = unknown> implements Disposable {
   /** Runs `make`, and records what it reads. */
   async run<T> (make: () => T | Promise<T>): Promise<T> {
     try {
-      const value = await recording(this.#dependencies, make)
+      const value = await recording(this.#recorder(), make)
       this.#endRecording(false)
       return value
     } catch (cause) {
@@ -45,16 +49,21 @@ export class MadeResult<V = unknown> implements Disposable {
     }
   }
 
-  /** Whether the run has read any cached value. */
-  get hasSources (): boolean {
-    return this.#dependencies.inherited !== undefined
-  }
-
-  /** Whether this member has heard of no removal of those values since the run began. */
-  get isCurrent (): boolean {
+  /**
+   * Returns the signal for a set of the result, which aborts when this member hears of the removal of a value that the
+   * run has read. Without it, such a removal would count as earlier than the set.
+   */
+  signalOfSet (): AbortSignal | undefined {
+    if (this.#dependencies.inherited === undefined) return undefined
     const { flightLog, name } = this.#group
-    const tags = this.#allTags([], undefined)
-    return tags !== undefined && flightLog.judge(name, tags, this.#position) === undefined
+    const tags = this.#allTags([], undefined) ?? []
+    const outdated = new AbortController()
+    const check = this.#watcher = (): void => {
+      if (flightLog.judge(name, tags, this.#position) !== undefined) outdated.abort()
+    }
+    flightLog.watchers.add(check)
+    check()
+    return outdated.signal
   }
 
   /** Whether the run has failed, and a write of its key or of what it has read may have ended the cause. */
@@ -96,6 +105,23 @@ export class MadeResult<V = unknown> implements Disposable {
   [Symbol.dispose] (): void {
     this.#endRecording(true)
     this.#group.flightLog.readers.delete(this)
+    if (this.#watcher !== undefined) this.#group.flightLog.watchers.delete(this.#watcher)
+  }
+
+  /** A run may read the value that it replaces. It then inherits what that was built from, but not its key. */
+  #recorder (): Recorder {
+    const dependencies = this.#dependencies
+    const isOwn = (source: Reads, key: string): boolean => source === this.#group.reads && plainKey(key) === this.#key
+    return {
+      beginRead: (source, key) => { if (!isOwn(source, key)) dependencies.beginRead(source, key) },
+      read (source, key, value) {
+        if (isOwn(source, key)) dependencies.inherit(listOf(value?.tags ?? []))
+        else dependencies.read(source, key, value)
+      },
+      readFailed: dependencies.readFailed.bind(dependencies),
+      wrote: dependencies.wrote.bind(dependencies),
+      inherit: dependencies.inherit.bind(dependencies)
+    }
   }
 
   #endRecording (hasFailed: boolean): void {

@@ -167,6 +167,8 @@ class EffectLog {
 export class FlightLog {
   /** Each yields the positions that it may still ask about. */
   readonly readers = new Set<{ positions (): Iterable<number> }>()
+  /** Each is called after every removal that is logged. */
+  readonly watchers = new Set<() => void>()
   readonly #logs: Record<Effect, EffectLog> = { removed: new EffectLog(), stale: new EffectLog() }
   /** The raised bars, each under its removal, or under itself if that has a bar already. */
   readonly #bars = new Map<Removal | LoggedSpan, LoggedSpan>()
@@ -232,6 +234,7 @@ export class FlightLog {
     ;(removal.kind === 'keys' ? ofKeys : ofOthers).push(span)
     for (const name of namesOf(removal)) this.#room -= sizeOf(name)
     if (this.#room < 0) this.#trim()
+    if (this.watchers.size > 0) for (const watcher of this.watchers) watcher()
   }
 
   #trim (): void {

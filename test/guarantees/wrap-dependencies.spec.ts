@@ -118,7 +118,55 @@ describe('a result of wrap()', () => {
     await c.cache.write(() => { shop.cents = 2 }, { tags: ['prices'] })
     changed.resolve()
     await refreshing
-    expect(await b.page(keyAt('b'))).to.equal(2)
+    expect([await b.page(keyAt('b')), await a.page(keyAt('b'))]).to.deep.equal([0, 2])
+  })
+
+  for (const [what, remove] of Object.entries(REMOVALS)) {
+    for (const [from, to] of NAMES.flatMap(from => NAMES.filter(to => to !== from).map(to => [from, to] as const))) {
+      it(`is not stored by a refresh if ${what} is removed while the bytes from ${from} to ${to} are late`, async () => {
+        const { cluster, shop, a, b, c, keyAt } = await startShop()
+        await wrap(a.pages, keyAt('b'), () => 0, OPTIONS)
+        await sleep(DUE)
+        const store = a.pages.store as KeyvGroupcache
+        const set = store.set.bind(store)
+        let removing: Promise<number[]> | undefined
+        store.set = (...args) => {
+          store.set = set
+          setTimeout(cluster.hold(from, to), 10)
+          shop.cents = 2
+          const setting = sleep(2).then(() => set(...args))
+          removing = remove(c).then(() => Promise.all([b, c].map(({ pages }) => pages.get(keyAt('b')))))
+          return setting
+        }
+        await a.page(keyAt('b'))
+        expect([...await removing!, await b.pages.get(keyAt('b'))]).not.to.include(1)
+      })
+    }
+  }
+
+  it('stays for plain gets during a refresh, and ends with a delete that comes while a member is paused', async () => {
+    const { cluster, shop, a, b, keyAt } = await startShop()
+    const key = keyAt('b')
+    await a.page(key)
+    await sleep(DUE)
+    let deleting: Promise<unknown> | undefined
+    shop.beforeReturn = async () => {
+      setTimeout(cluster.hold('c', 'a'), 200)
+      deleting = sleep(100).then(async () => [await b.pages.get(key), await a.pages.delete(key)])
+    }
+    await a.page(key)
+    expect([await deleting, await b.pages.get(key)]).to.deep.equal([[1, true], undefined])
+  })
+
+  it('may be built from the value that it replaces', async () => {
+    const { a, b } = await startShop()
+    const counts = []
+    for (let i = 0; i < 3; i++) {
+      await wrap(a.pages, 'count', async () => (await a.pages.get<number>('count') ?? 0) + await a.price(), OPTIONS)
+      counts.push(await b.pages.get<number>('count'))
+      await sleep(DUE)
+    }
+    expect(counts).to.deep.equal([1, 2, 3])
   })
 
   it('lives no longer than the ttl of an inner result, and is not refreshed because of that', async () => {

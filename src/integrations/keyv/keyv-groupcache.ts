@@ -283,14 +283,22 @@ export class KeyvGroupcache extends EventEmitter {
     const isOther = this.#claims.get(id)?.timer !== undefined && !mayBeFromWrap(this.set)
     if (isOther) this.#overtake(id)
     const held = isOther ? undefined : this.#take(id)
-    const options = { ...this.#optionsOf(key, expiry), [RESULT]: this.#results.get(id) }
+    const result = this.#results.get(id)
     this.#results.delete(id)
+    const options = this.#optionsOf(key, expiry)
+    if (result !== undefined) Object.assign(options, { [RESULT]: result })
     this.#noteMade(id, held)
     // a claim drops the value if the key was removed meanwhile: the value may have been made from old data
     const isClaimed = held !== undefined && held.isMade !== false
     const data = asData(value)
     // not awaited, which would keep this call in memory meanwhile
-    return (isClaimed ? held.claim.set(data, options) : this.#group.set(id, data, options)).then(() => true)
+    if (isClaimed) return held.claim.set(data, options).then(() => true)
+    const signal = result?.signalOfSet()
+    if (signal === undefined) return this.#group.set(id, data, options).then(() => true)
+    return this.#group.set(id, data, { ...options, signal }).then(() => true, (err: unknown) => {
+      if (!signal.aborted) throw err
+      return false
+    })
   }
 
   #optionsOf (key: string, expiry: number | undefined): SetOptions {

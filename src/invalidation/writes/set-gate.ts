@@ -8,6 +8,7 @@
 // The sets of a key take effect in the order of their arrival, but none waits for an earlier one.
 
 import { IS_AWAITED, REPLICATING, type Setting } from '../../rpc/messages/invalidation.ts'
+import { kindOf } from '../../base/dependencies.ts'
 import { removalOf, type NewValue, type Ticket } from '../../base/removal.ts'
 import { whenSettled } from '../../util/clock.ts'
 import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../util/time-windows.ts'
@@ -17,6 +18,7 @@ import { SubjectIndex, type Subject } from './subjects.ts'
 import type { Applier } from '../applier.ts'
 import type { CatchUp } from '../catch-up/catch-up.ts'
 import type { ReadFence } from '../catch-up/read-fence.ts'
+import type { FlightLog } from '../flight-log.ts'
 import type { Ports } from '../ports.ts'
 import type { RemovalLog } from '../removal-log.ts'
 import type { OwnRemovals } from '../fills/fill-check.ts'
@@ -25,6 +27,7 @@ import type { SetOwner } from './set-owner.ts'
 /** The parts of the removal protocol that a set passes through. */
 interface SetParts {
   readonly removalLog: RemovalLog
+  readonly flightLog: FlightLog
   readonly applier: Applier
   readonly own: OwnRemovals
   readonly owner: SetOwner
@@ -119,7 +122,7 @@ export class SetGate {
       stored.catch((err: unknown) => { log('a set from the mailbox was not stored - %e', err) })
     }
     const arrival: ArrivedSet = { sender, setting, at: clock.now(), hasWaited: true, stored: undefined, onStored }
-    const isOvertaken = this.#watchRemovals(newValue)
+    const isOvertaken = this.#hasBarredSource(newValue) ? () => true : this.#watchRemovals(newValue)
     const end = (): void => {
       clock.clearTimeout(timer)
       if (this.#mailed.get(ticket) === confirm) this.#mailed.delete(ticket)
@@ -161,6 +164,15 @@ export class SetGate {
       own.isUnlogged(newValue, removalLog, ownPosition) || !removalLog.isCurrent(group, key, tags, since, isOlder)
   }
 
+  /**
+   * Whether a value was built from a cached one that is being removed. Its sender gives the set up when it hears of the
+   * removal, but may not have heard yet.
+   */
+  #hasBarredSource ({ group, tags }: NewValue): boolean {
+    const { flightLog } = this.#parts
+    return tags.some(tag => kindOf(tag) === 'group') && flightLog.judge(group, tags, flightLog.mark()) !== undefined
+  }
+
   async #admit (arrival: ArrivedSet): Promise<void> {
     const { view, network, clock, groups } = this.#ports
     const { removalLog, own, catchUp, fence } = this.#parts
@@ -180,6 +192,7 @@ export class SetGate {
     const mayBeOld = !isPrompt && (catchUp.emptiedAt >= since ||
       !removalLog.isCurrent(group, key, tags, since, () => false) || own.isUnlogged(newValue, removalLog))
     if (mayBeOld && from !== view.self && arrival.stored === undefined) {
+      if (this.#hasBarredSource(newValue)) throw new Error('the value of a set may have an outdated source')
       const isOvertaken = this.#watchRemovals(newValue)
       if (!await this.#ask(from, ticket)) throw notAwaited()
       // The caller may have left since it answered, so a removal that has arrived meanwhile may be later than the set
