@@ -5,12 +5,42 @@ import { loadBuild } from '../support/programs/build.ts'
 import { RACES, SEARCHES, searchFaults, showFailure, type Failure, type Run } from '../support/programs/search.ts'
 import { runProgram } from '../support/programs/world.ts'
 import { SEED } from '../support/seeds.ts'
+import type { Program } from '../support/programs/program.ts'
 
 const SHORT_PROGRAMS = 100
 const LONG_PROGRAMS = 6
 const BLOCKED_PROGRAMS = 12
 /** Of the faults of one race, every so many are tried. */
 const FAULT_STRIDE = 17
+
+const SETUP = { hasTags: true, copies: 2, isHot: true, isEndless: false } as const
+/** Programs that only one seed in hundreds leads to. */
+const RARE: Record<string, Omit<Program, 'members'>> = {
+  'a write ends the back-off of a function that has read a value with too many tags': {
+    limits: { MAX_TAGS: 8 },
+    setup: { ...SETUP, kind: 'getOrSet' },
+    seed: 2047186886,
+    lines: [['a', 'polled(), 5 times'], ['a', 'removeByTag(7)']]
+  },
+  'a write removes a key that a failed inner write has set': {
+    limits: {},
+    setup: { ...SETUP, kind: 'memoize', hasTags: false },
+    seed: 1429223242,
+    lines: [['a', 'begin'], ['a', 'begin'], ['a', 'set(7)'], ['a', 'rollback'], ['b', 'set(7)']]
+  },
+  'a write removes the row that a joining process has loaded between its set and its commit': {
+    limits: {},
+    setup: { ...SETUP, kind: 'load', hasTags: false, isEndless: true },
+    seed: 99851723,
+    lines: [
+      ['a', 'agenda()'], ['c', 'begin'], ['a', 'search() of acme', '&'], ['a', 'entity()'],
+      ['a', 'set(7, 100 days)'], ['a', 'entity()', '&'], ['c', 'set(7, 100 days)'], ['a', 'search() of acme'],
+      ['c', 'wait 2 s'], ['c', 'agenda()', '&'], ['a2', 'entity()', '&'], ['c', 'search() of acme'],
+      ['c', 'entity()', '&'], ['a', 'begin'], ['a', 'guarded()', '&'], ['a', 'stop'], ['a2', 'search() of acme'],
+      ['c', 'agenda()'], ['a', 'guarded()']
+    ]
+  }
+}
 
 describe('generated programs', function () {
   this.timeout(300_000)
@@ -32,6 +62,12 @@ describe('generated programs', function () {
   it('get only allowed results, and run no needless query, in many steps', async () => {
     for (let i = 0; i < LONG_PROGRAMS; i++) expectNone(await SEARCHES.seeds(run, SEED * LONG_PROGRAMS + i))
   })
+
+  for (const [rule, program] of Object.entries(RARE)) {
+    it(`show that ${rule}`, async () => {
+      expect((await run({ ...program, members: 1 })).fault).to.equal(undefined)
+    })
+  }
 
   it('get only allowed results in the first step after a block', async () => {
     for (let i = 0; i < BLOCKED_PROGRAMS; i++) expectNone(await SEARCHES.blocks(run, SEED * BLOCKED_PROGRAMS + i))

@@ -25,7 +25,7 @@ import type { NodeEvents } from '../../../src/cluster/node-context.ts'
 
 /** The simulation opens no write scope, and verifies nothing. */
 const HANDLE_HOST = {
-  writes: new WriteScopes(async () => {}, () => undefined, () => {}),
+  writes: new WriteScopes({ remove: async () => {}, holdsResults: () => false, findBytes: () => undefined }, () => {}),
   verifier: new Verifier(() => {}),
   onClose () {},
   onMake () {}
