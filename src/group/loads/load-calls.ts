@@ -5,7 +5,7 @@ import { LoadError, UnknownArgumentsError, isLoadFailure } from '../../base/erro
 import { readsOf, withReads } from '../../base/failure-reads.ts'
 import { LOAD, traced } from '../../base/tracing.ts'
 import { Cancellation } from '../../util/cancellation.ts'
-import { ANY_TAG, BRIEF_TAG } from '../../util/reserved-tags.ts'
+import { BRIEF_TAG } from '../../util/reserved-tags.ts'
 import { LoadQueue, type QueuedLoad } from './load-queue.ts'
 import { LoadRun } from './load-run.ts'
 import { NestedLoads } from './nested-loads.ts'
@@ -245,7 +245,7 @@ export class LoadCalls<V> {
       const isOfSource = isLoadFailure(err) && !(err.cause instanceof UnknownArgumentsError)
       if (isOfSource) withReads(err, run?.tagsOfFailed(key))
       if (isOfSource && !task.flight.isUnshared) {
-        const tags = readsOf(err)?.filter(tag => tag !== ANY_TAG && tag !== BRIEF_TAG) ?? []
+        const tags = readsOf(err)?.filter(tag => tag !== BRIEF_TAG) ?? []
         this.backOff.failed(task.flight, err, task.reason, tags)
       }
     }
