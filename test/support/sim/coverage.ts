@@ -63,11 +63,18 @@ export class Coverage {
       isBeyond(owner, process) &&
       this.#network.isApart(viewer.id, process.id) &&
       viewer.transport.connectionTo(process.id) === undefined
+    // a new process has been cut off from the viewer, does not count it as a member yet, and so has taken its lease
+    // without it: their partition has only just healed
+    const isUnmet = (viewer: SimNode, process: SimNode): boolean =>
+      viewer.membership.get(process.id)?.lease === 'none' &&
+      !process.core.view.has(viewer.id) &&
+      this.#network.wasCut(viewer, process, process.membership.self.since)
     const add = (viewer: SimNode, before: Set<SimNode> | undefined): void => {
       for (const process of this.view(viewer)) {
         if (
           before?.has(process) === true &&
           !wasLost(viewer, process) &&
+          !isUnmet(viewer, process) &&
           !isBeyond(viewer, process) &&
           !isBeyondOwner(viewer, process)
         ) { covered.add(process) }
