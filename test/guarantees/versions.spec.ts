@@ -214,6 +214,14 @@ describe('versions', () => {
     }
   })
 
+  it('share no failure of a load before they have heard of each other', async () => {
+    cluster = await startCluster<Name>(['old', 'new'], name => ({ release: name }))
+    const old = cluster.member('old').group('g', { load: key => `${key} old` })
+    cluster.member('new').group('g', { load: () => { throw Object.assign(new Error('not found'), { status: 404 }) } })
+    const key = cluster.key('new')
+    expect(await old.get(key)).to.equal(`${key} old`)
+  })
+
   it('are told apart by touch if a member lacks the group', async () => {
     const [old, next] = await openBoth(WAYS['memoize'] as Open)
     for (const key of cluster.keys(8, 'worker')) {

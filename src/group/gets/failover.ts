@@ -2,6 +2,7 @@
 // callers (group-reader.ts), and to those that it passes on for other members (get-server.ts).
 
 import { GroupNotFoundError, OverloadedError, PeerUnreachableError, isLoadFailure } from '../../base/errors.ts'
+import { readsOf } from '../../base/failure-reads.ts'
 import { MAX_ASKED } from '../../util/constants.ts'
 import type { GetRoute } from '../../rpc/wire/ask.ts'
 import type { GroupState } from '../group-state.ts'
@@ -31,7 +32,10 @@ export function nextAttempt<V> (
   if (lacksGroup) ring.lacksGroup(member)
   group.checkOpen()
   // sending a busy member's requests elsewhere does not help: they would take the next member down as well
-  if (err instanceof OverloadedError || group.isFinal(err)) throw err
+  if (err instanceof OverloadedError) throw err
+  // the failure of another version's code says nothing about this process's loader
+  const isOfOtherCode = group.hasLoader && group.versions.variantFor(key, readsOf(err) ?? [], true) !== undefined
+  if (group.isFinal(err) && !isOfOtherCode) throw err
   host.log('a get in group %s goes on elsewhere - %e', group.name, err)
   if (isLoadFailure(err) || number === MAX_ASKED) return undefined
   const next = number === 1 || !peers.members.has(member)

@@ -191,7 +191,7 @@ export class LoadRun<V> {
   /** The tags and dependencies that a key's value would have had, as far as they are known although it has failed. */
   tagsOfFailed (key: string): readonly string[] {
     const deadline = this.dependencies?.lifetime?.ofFailure(this.group.clock.now())
-    const loaded = { key, tags: this.rows.get(plainKey(key))?.tags ?? NO_TAGS, version: undefined, deadline }
+    const loaded = { key, tags: this.rows.get(plainKey(key))?.tags ?? NO_TAGS, version: this.version, deadline }
     return tagsOfLoaded(this.group, loaded, this.dependencies, this.keys.length) ?? [BRIEF_TAG]
   }
 
