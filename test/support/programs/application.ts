@@ -62,6 +62,7 @@ export class Application {
   /** The process has stopped or was killed, so what its code still does means nothing. */
   hasEnded = false
   #hasClosure = false
+  readonly #isScript: boolean
   readonly #release: string
   readonly #rowTtl: number
   readonly #memoizedRow: Memoized<[Id], Result> | undefined
@@ -73,6 +74,7 @@ export class Application {
     this.history = history
     this.setup = setup
     this.deleted = deleted
+    this.#isScript = isScript
     this.#release = release
     this.#rowTtl = setup.isEndless ? Infinity : ROW_TTL
     const options = { ttl: this.#rowTtl, copies: setup.copies, ...!setup.isHot && { hot: false as const } }
@@ -163,8 +165,8 @@ export class Application {
 
   #beginRead (call: Call, transaction?: Transaction): Read {
     const isAlone = !this.hasJoined && this.cache.members.length === 1
-    const lacksClosure = this.setup.kind.startsWith('getOrSet') && !this.#hasClosure
-    return this.history.beginRead(call, { transaction, lacksClosure, aloneIn: isAlone ? this : undefined })
+    const lacksCode = this.setup.kind.startsWith('getOrSet') ? !this.#hasClosure : this.#isScript
+    return this.history.beginRead(call, { transaction, lacksCode, aloneIn: isAlone ? this : undefined })
   }
 
   async #getRow (id: Id): Promise<Result | undefined> {

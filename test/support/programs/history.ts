@@ -140,7 +140,7 @@ export class History {
 
   // ---- reads ----
 
-  beginRead ({ call, release }: Call, reader: Pick<Read, 'transaction' | 'aloneIn' | 'lacksClosure'>): Read {
+  beginRead ({ call, release }: Call, reader: Pick<Read, 'transaction' | 'aloneIn' | 'lacksCode'>): Read {
     const read = { call, release, ...reader, begunAt: ++this.#moment, time: this.time }
     this.#openReads.add(read)
     return read
@@ -200,7 +200,7 @@ export class History {
   }
 
   #servable (read: Read): Value[] {
-    const reader = read.lacksClosure ? { ...read, release: undefined } : read
+    const reader = read.lacksCode ? { ...read, release: undefined } : read
     return this.#values.filter(value => !value.hasFailed && faultOfResult(reader, value, this.#writes) === undefined)
   }
 }

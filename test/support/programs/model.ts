@@ -60,8 +60,8 @@ export interface Read {
   readonly call: string
   /** Undefined for a reader without code. */
   readonly release: string | undefined
-  /** The reader's process has not called `getOrSet` yet, so `has` and `touch` may count a result of any release. */
-  readonly lacksClosure: boolean
+  /** The reader's process has no loader or closure so far, so `has` and `touch` may count a result of any release. */
+  readonly lacksCode: boolean
   readonly transaction: Transaction | undefined
   /** The reader's process, if that has not met the others yet. Until then it is a cluster of its own. */
   readonly aloneIn: object | undefined
