@@ -25,6 +25,7 @@ interface Process {
   readonly name: string
   readonly member: Member
   readonly app: Application
+  readonly startedAt: number
   readonly requests: Map<Actor, Request>
   /** Resolves if the process crashes. */
   readonly crashed: PromiseWithResolvers<void>
@@ -32,6 +33,8 @@ interface Process {
 
 /** The most milliseconds that a message takes. */
 const LATENCY = 4
+/** Milliseconds after its start within which a process has joined, and the others have had an answer from it. */
+const FIRST_CONTACT_TIME = 20 * LATENCY
 /** Milliseconds for which a message is held back: longer than any program takes, and too short for a suspicion. */
 const HOLD_TIME = 300
 /** Milliseconds for which a process is blocked: longer than a few writes take, and too short for a suspicion. */
@@ -127,8 +130,11 @@ export class World {
     await this.#finish(process)
     if (!this.#processes.delete(process.name)) return
     this.#history.ringChanges++
+    // the others may not have been in contact with it yet, and then cannot tell what it has removed
+    const loss = Date.now() < process.startedAt + FIRST_CONTACT_TIME ? this.#history.beginLoss() : undefined
     await this.#fleet.stop(process.member)
     app.hasEnded = true
+    if (loss !== undefined) setTimeout(() => { this.#history.endWrite(loss) }, LATENCY)
     setTimeout(() => { this.#history.ringChanges-- }, HOLD_TIME)
   }
 
@@ -229,7 +235,8 @@ export class World {
       app.hasJoined = true
       this.#history.ringChanges--
     }, JOIN_TIME)
-    const process = { name, member, app, requests: new Map(), crashed: Promise.withResolvers<void>() }
+    const process =
+      { name, member, app, startedAt: Date.now(), requests: new Map(), crashed: Promise.withResolvers<void>() }
     this.#processes.set(name, process)
     return process
   }
