@@ -123,7 +123,7 @@ describe('a result of wrap()', () => {
 
   for (const [what, remove] of Object.entries(REMOVALS)) {
     for (const [from, to] of NAMES.flatMap(from => NAMES.filter(to => to !== from).map(to => [from, to] as const))) {
-      it(`is not stored by a refresh if ${what} is removed while the bytes from ${from} to ${to} are late`, async () => {
+      it(`is not stored by a refresh if ${what} is removed while messages from ${from} to ${to} are late`, async () => {
         const { cluster, shop, a, b, c, keyAt } = await startShop()
         await wrap(a.pages, keyAt('b'), () => 0, OPTIONS)
         await sleep(DUE)
@@ -152,7 +152,7 @@ describe('a result of wrap()', () => {
     let deleting: Promise<unknown> | undefined
     shop.beforeReturn = async () => {
       setTimeout(cluster.hold('c', 'a'), 200)
-      deleting = sleep(100).then(async () => [await b.pages.get(key), await a.pages.delete(key)])
+      deleting = sleep(100).then(async () => [await b.pages.get<number>(key), await a.pages.delete(key)])
     }
     await a.page(key)
     expect([await deleting, await b.pages.get(key)]).to.deep.equal([[1, true], undefined])
