@@ -84,6 +84,11 @@ export class MadeResult<V = unknown> implements Disposable {
     return this.#stored
   }
 
+  /** Runs the set of the result. A load around the call depends on the result, but has written nothing itself. */
+  store<T> (set: () => T): T {
+    return recording(undefined, set)
+  }
+
   /** Makes the load around the current call depend on the outcome of the run. */
   passOn (): void {
     const outer = currentDependencies()

@@ -57,6 +57,20 @@ describe('in a cluster with a member of the last release,', function () {
     expect(keys).to.have.members(both)
   })
 
+  it('a write keeps what it has set in place of a result', async () => {
+    const cluster = randomUUID()
+    const node = await startNode({ cluster, name: 'new' })
+    const discovery = [bootstrap(node.multiaddrs.map(String))]
+    const { createGroupcache } = await importReleased()
+    released = await createGroupcache({ cluster, name: 'old', discovery, listen: ['127.0.0.1:0'] })
+    const [carts, old] = [node, released].map(cache => cache.group('carts', {})) as [Group<string>, Group<string>]
+    await Promise.all([node, released].map(each => each.ready({ members: 2 })))
+    const key = keyOwnedBy('old', carts)
+    await carts.getOrSet(key, () => 'empty')
+    await node.write(() => carts.set(key, 'tea'))
+    expect(await old.get(key)).to.equal('tea')
+  })
+
   it('a get that times out leaves its load running at that member, for the next caller', async () => {
     const cluster = randomUUID()
     const node = await startNode({ release: false, cluster, name: 'new' })

@@ -158,6 +158,14 @@ describe('a result of wrap()', () => {
     expect([await deleting, await b.pages.get(key)]).to.deep.equal([[1, true], undefined])
   })
 
+  it('is no write of the load around its refresh', async () => {
+    const { a } = await startShop()
+    const outer = a.cache.group('outer', { load: () => a.page('page') })
+    await a.page('page')
+    await sleep(DUE)
+    expect(await warningsOf('GROUPCACHE_UNCACHED_METHOD', () => outer.get('k'))).to.deep.equal([])
+  })
+
   it('may be built from the value that it replaces', async () => {
     const { a, b } = await startShop()
     const counts = []

@@ -231,6 +231,14 @@ describe('a write scope', () => {
     expect(await b.getMany(['earlier', 'own', 'nested'])).to.deep.equal(['committed', undefined, undefined])
   })
 
+  it('keeps what it has set under a key of the greatest length', async () => {
+    const { a, b } = await cluster.group({ load: undefined })
+    const key = 'k'.repeat(65_535)
+    await a.getOrSet(key, () => 'empty')
+    await cache.write(() => a.set(key, 'tea'))
+    expect(await b.get(key)).to.equal('tea')
+  })
+
   for (const owner of ['a', 'b'] as const) {
     it(`keeps what it has set, but no row that was loaded in its place (owner: ${owner})`, async () => {
       const [kept, reloaded] = cluster.keys(2, owner) as [string, string]

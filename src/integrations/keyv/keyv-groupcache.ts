@@ -248,7 +248,7 @@ export class KeyvGroupcache extends EventEmitter {
     const id = this.#id(key)
     this.#results.set(id, result)
     try {
-      await set()
+      await (result?.store(set) ?? set())
     } finally {
       if (this.#results.get(id) === result) this.#results.delete(id)
     }

@@ -25,7 +25,9 @@ import type { NodeEvents } from '../../../src/cluster/node-context.ts'
 
 /** The simulation opens no write scope, and verifies nothing. */
 const HANDLE_HOST = {
-  writes: new WriteScopes({ remove: async () => {}, holdsResults: () => false, findBytes: () => undefined }, () => {}),
+  writes: new WriteScopes(
+    { remove: async () => {}, hasRemovableResults: () => false, findBytes: () => undefined }, () => {}
+  ),
   verifier: new Verifier(() => {}),
   onClose () {},
   onMake () {}
