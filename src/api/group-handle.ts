@@ -303,7 +303,10 @@ export class GroupHandle<V> implements Group<V> {
     const setting = this.#store(newValue, wait, options.signal, bulk)
     if (!this.#mayTurnOutCalls || aliasesOf(key).length === 0) return setting
     return this.#againIfCalls(setting, () => {
-      if (peers.openWrites.unstoredValue(group, key) !== newValue) return this.#removeKeys([key], undefined)
+      const unstored = peers.openWrites.unstoredValue(group, key)
+      // a write that this process has heard of meanwhile may be earlier than the set, and does not replace it
+      const latest = unstored === 'overtaken' ? peers.openWrites.unstoredSet(group, key)?.newValue : unstored
+      if (latest !== newValue) return this.#removeKeys([key], undefined)
       const tags = limitedTags(group, newValue.tags, this.#group.ownDependencies(key))
       return this.#store({ ...newValue, tags }, wait, options.signal)
     })

@@ -22,6 +22,12 @@ const RARE: Record<string, Omit<Program, 'members'>> = {
     seed: 2047186886,
     lines: [['a', 'polled(), 5 times'], ['a', 'removeByTag(7)']]
   },
+  "a script's set of a call outlasts an earlier clear that it hears of late": {
+    limits: {},
+    setup: { ...SETUP, kind: 'memoize', hasTags: false, copies: 1 },
+    seed: 9950,
+    lines: [['a', 'clear()'], ['script', "set('7')"]]
+  },
   'a write removes a key that a failed inner write has set': {
     limits: {},
     setup: { ...SETUP, kind: 'memoize', hasTags: false },
