@@ -11,10 +11,8 @@ const ROWS: Array<[string, (figures: Figures) => string]> = [
   ['Database queries per 1,000 requests, warm', ({ warm }) => whole(warm.queries)],
   [`Latency at ${RATE} requests per second: median, p99`, ({ steady }) => `${ms(steady.median)}, ${ms(steady.p99)}`],
   ['Rolling restart: duration, p99', ({ deploy }) => `${(deploy.duration / 1_000).toFixed(1)} s, ${ms(deploy.p99)}`],
-  [
-    'Database queries per 1,000 requests after a restart, after a deploy of changed code',
-    ({ queriesAfter }) => `${whole(queriesAfter.restart)}, ${whole(queriesAfter.deploy)}`
-  ],
+  ['Queries per 1,000 requests after a restart', ({ queriesAfter }) => whole(queriesAfter.restart)],
+  ['The same after a deploy of changed code', ({ queriesAfter }) => whole(queriesAfter.deploy)],
   ['One worker killed: p99', ({ kill }) => ms(kill.p99)],
   ['Failed requests: rolling restart, kill', ({ deploy, kill }) => `${deploy.failed}, ${kill.failed}`],
   [
