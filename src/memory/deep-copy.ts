@@ -22,9 +22,10 @@ function copyObject (value: object): object {
     }
     return list
   }
+  // most rows have dates, and this test is faster than a look at the prototype
+  if (value instanceof Date) return new Date(value.getTime())
   const prototype = Object.getPrototypeOf(value) as object
   if (prototype === Object.prototype) return copyProperties(value)
-  if (prototype === Date.prototype) return new Date((value as Date).getTime())
   // a Buffer's own slice() shares the memory
   if (ArrayBuffer.isView(value)) return TYPED_ARRAY.slice.call(value)
   if (value instanceof Map) return new Map(Array.from(value, deepCopy))
@@ -38,7 +39,9 @@ function copyProperties (value: object): object {
   const copy: Record<string, unknown> = { ...value }
   for (const name in copy) {
     const part = copy[name]
-    if (typeof part === 'object' && part !== null && Object.hasOwn(copy, name)) copy[name] = copyObject(part)
+    if (typeof part !== 'object' || part === null) continue
+    // V8 optimizes this form away in such a loop, but not Object.hasOwn
+    if (Object.prototype.hasOwnProperty.call(copy, name)) copy[name] = copyObject(part)
   }
   return copy
 }
