@@ -33,7 +33,7 @@ export const CONNECT_TIMEOUT = LEASE
 export const HANDSHAKE_TIMEOUT = 6 * LEASE
 
 /** A request that is not answered within this time, plus two round trips, is put into the peer's mailbox too. */
-export const MAIL_DELAY = TICK / 10
+export const MAIL_DELAY = TICK / 20
 
 /** The delays between the attempts of a request that a caller waits for. */
 export const RETRY = { first: TICK / 5, max: 4 * TICK }
