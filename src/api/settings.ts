@@ -47,15 +47,13 @@ const OPTIONS = {
     ? undefined
     : value === 'none' ? value : refuse('context', '"none", because only a function can have "caller"', value),
   scope: scopeOption,
-  classes: value => classesOption(value),
+  classes: classesOption,
   store: value => booleanOption('store', value, false),
   discovery: discoveryOption,
   membership: membershipOption,
-  quorum: value => value === undefined
-    ? undefined
-    : numberOption('quorum', value, { fallback: 1, min: 1, max: MAX_MEMBERS, integer: true }),
+  quorum: value => numberOption('quorum', value, { min: 1, max: MAX_MEMBERS, integer: true }),
   /** undefined = no limit */
-  maxWriteWait: value => value === undefined ? undefined : durationOption('maxWriteWait', value, 0),
+  maxWriteWait: value => durationOption('maxWriteWait', value),
   rpc: value => {
     const { timeout } = optionsObject('rpc', value, ['timeout'])
     return { timeout: durationOption('rpc.timeout', timeout, DEFAULT_RPC_TIMEOUT, 10) }
@@ -68,7 +66,7 @@ const OPTIONS = {
     }
   },
   /** undefined = derived from the memory available to the process */
-  maxBytes: value => value === undefined ? undefined : sizeOption('maxBytes', value, { fallback: 0, min: 1024 }),
+  maxBytes: value => sizeOption('maxBytes', value, { min: 1024 }),
   folder: folderOption,
   /** undefined = Node.js warnings */
   log: logOption

@@ -85,7 +85,7 @@ export function stopOptions (options: readonly NodeJS.Signals[] | StopOptions): 
   const given = Array.isArray(options) ? { signals: options } : options as StopOptions
   if (hasMethods(given, 'then')) refuse('options', 'an object such as { server }', given)
   const known = optionsObject<StopOptions>('options', given, ['signals', 'server', 'drain', 'timeout', 'unlessHandled'])
-  booleanOption('unlessHandled', known.unlessHandled, false)
+  booleanOption('unlessHandled', known.unlessHandled)
   const { signals, server, drain } = known
   if (signals !== undefined) checkSignals(signals)
   if (server !== undefined) checkServer(server)

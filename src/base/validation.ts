@@ -105,20 +105,20 @@ export function isSignal (value: unknown): value is AbortSignal {
   return typeof value.aborted === 'boolean' && typeof value.addEventListener === 'function'
 }
 
-interface NumberRange {
+interface NumberRange<Fallback> {
   /** The result if the option is undefined. */
-  fallback: number
+  fallback?: Fallback
   min: number
   max?: number
   integer?: boolean
 }
 
 /** A number from `min` to `max`. @param toNumber - converts the other forms that the option may have */
-export function numberOption (
-  what: string, value: unknown, range: NumberRange, toNumber?: (what: string, value: unknown) => unknown
-): number {
+export function numberOption<Fallback = undefined> (
+  what: string, value: unknown, range: NumberRange<Fallback>, toNumber?: (what: string, value: unknown) => unknown
+): number | NoInfer<Fallback> {
   const { fallback, min, max = Number.MAX_SAFE_INTEGER, integer = false } = range
-  if (value === undefined) return fallback
+  if (value === undefined) return fallback as Fallback
   const number = toNumber === undefined ? value : toNumber(what, value)
   const fits = typeof number === 'number' && number >= min && number <= max && (!integer || Number.isInteger(number))
   if (!fits) {
@@ -134,7 +134,9 @@ function quantity (what: string, text: string, units: Units): number {
 }
 
 /** A number of bytes. */
-export function sizeOption (what: string, value: unknown, range: NumberRange): number {
+export function sizeOption<Fallback = undefined> (
+  what: string, value: unknown, range: NumberRange<Fallback>
+): number | NoInfer<Fallback> {
   return numberOption(what, value, { integer: true, ...range }, toBytes)
 }
 
@@ -151,8 +153,10 @@ export function toMilliseconds (what: string, value: unknown): number {
 }
 
 /** A duration for a timer. Node's timers fire at once past 2³¹−1 ms. */
-export function durationOption (what: string, value: unknown, fallback: number, min = 1): number {
-  return numberOption(what, value, { fallback, min, max: 2 ** 31 - 1 }, toMilliseconds)
+export function durationOption<Fallback = undefined> (
+  what: string, value: unknown, fallback?: Fallback, min = 1
+): number | NoInfer<Fallback> {
+  return numberOption(what, value, { fallback: fallback as Fallback, min, max: 2 ** 31 - 1 }, toMilliseconds)
 }
 
 export function isPort (value: unknown): value is number {
@@ -231,8 +235,10 @@ function isText (value: unknown): value is string {
   return typeof value === 'string' && value !== '' && value.isWellFormed()
 }
 
-export function booleanOption (what: string, value: unknown, fallback: boolean, expected = 'true or false'): boolean {
-  if (value === undefined) return fallback
+export function booleanOption<Fallback = undefined> (
+  what: string, value: unknown, fallback?: Fallback, expected = 'true or false'
+): boolean | NoInfer<Fallback> {
+  if (value === undefined) return fallback as Fallback
   if (typeof value !== 'boolean') refuse(what, expected, value)
   return value
 }

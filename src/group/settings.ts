@@ -137,8 +137,8 @@ export function groupSettings<V> (options: GroupOptions<V>, classesOfCache?: Cla
     staleWhileRevalidate: staleOption('staleWhileRevalidate', known.staleWhileRevalidate),
     staleIfError: staleOption('staleIfError', known.staleIfError),
     errorTtl: lifetimeOption('errorTtl', known.errorTtl, 0),
-    inheritTags: known.inheritTags === undefined ? undefined : booleanOption('inheritTags', known.inheritTags, true),
-    passOn: known.passOn === undefined ? undefined : booleanOption('passOn', known.passOn, true),
+    inheritTags: booleanOption('inheritTags', known.inheritTags),
+    passOn: booleanOption('passOn', known.passOn),
     verify: numberOption('verify', known.verify, { fallback: 0, min: 0, max: 1 }),
     privateKeys: booleanOption('privateKeys', known.privateKeys, false),
     hot: hotSettings(known.hot),
@@ -157,7 +157,7 @@ export function groupSettings<V> (options: GroupOptions<V>, classesOfCache?: Cla
     }),
     loadTimeout: durationOption('loadTimeout', known.loadTimeout, DEFAULT_LOAD_TIMEOUT),
     hasLoadTimeout: known.loadTimeout !== undefined,
-    hedge: known.hedge === undefined || known.hedge === false ? known.hedge : durationOption('hedge', known.hedge, 0),
+    hedge: known.hedge === false ? false : durationOption('hedge', known.hedge),
     loadLocallyOnLoadError: booleanOption('loadLocallyOnLoadError', known.loadLocallyOnLoadError, true),
     copies: numberOption('copies', known.copies, { fallback: 1, min: 1, max: 2, integer: true }) as 1 | 2
   }

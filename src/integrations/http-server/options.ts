@@ -340,8 +340,6 @@ function groupOption (what: string, options: unknown): ServedGroupSettings {
     staleWhileRevalidate: lifetimeOption(`${what}: staleWhileRevalidate`, known.staleWhileRevalidate, 0),
     staleIfError: lifetimeOption(`${what}: staleIfError`, known.staleIfError, 0),
     timeout: durationOption(`${what}: timeout`, known.timeout, 60_000),
-    maxBytes: known.maxBytes === undefined
-      ? undefined
-      : sizeOption(`${what}: maxBytes`, known.maxBytes, { fallback: 0, min: 1024 })
+    maxBytes: sizeOption(`${what}: maxBytes`, known.maxBytes, { min: 1024 })
   }
 }

@@ -70,7 +70,7 @@ export class GroupcacheModule {
 /** @throws InvalidParametersError */
 function settingsOf (options: GroupcacheModuleOptions): GroupcacheModuleOptions {
   for (const name of ['defaults', 'http'] as const) if (options[name] !== undefined) objectOption(name, options[name])
-  booleanOption('isolateTests', options.isolateTests, false)
+  booleanOption('isolateTests', options.isolateTests)
   return process.env.NODE_ENV === 'test' ? inTestMode(options) : options
 }
 

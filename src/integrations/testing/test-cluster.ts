@@ -123,7 +123,7 @@ export class TestCluster implements AsyncDisposable {
       if (this.#nodes.length >= MAX_NODES) {
         throw new InvalidParametersError(`add: expected at most ${MAX_NODES} nodes, including those that have ended`)
       }
-      numberOption('side', side, { fallback: 0, min: 0, max: this.#sides - 1, integer: true })
+      numberOption('side', side, { min: 0, max: this.#sides - 1, integer: true })
       const cache = await this.#buildNode(member, side)
       await cache.libp2p.start()
       return cache
