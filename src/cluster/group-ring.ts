@@ -67,10 +67,15 @@ export class GroupRing {
     this.digest = digestOf(group)
   }
 
+  /** This object, once its fields hold for the present view. */
+  private get upToDate (): this {
+    if (this.version !== this.view.version) this.update()
+    return this
+  }
+
   /** The present ring. It stays the same object until the peers on it change. */
   get current (): HashRing {
-    if (this.version !== this.view.version) this.update()
-    return this.ring
+    return this.upToDate.ring
   }
 
   /**
@@ -78,14 +83,12 @@ export class GroupRing {
    * applications.
    */
   get memoized (): GroupTerms['memoized'] {
-    if (this.version !== this.view.version) this.update()
-    return this.lastMemoized
+    return this.upToDate.lastMemoized
   }
 
   /** Whether any member has declared the keys private. They stay private when it leaves, because its values stay. */
   get hasPrivateKeys (): boolean {
-    if (this.version !== this.view.version) this.update()
-    return this.wasPrivate
+    return this.upToDate.wasPrivate
   }
 
   /** For keys that were private when they were saved to a folder. */
@@ -100,44 +103,37 @@ export class GroupRing {
    * may be replaced during that time.
    */
   get lastTerms (): LastTerms | undefined {
-    if (this.version !== this.view.version) this.update()
-    return this.last
+    return this.upToDate.last
   }
 
   /** See {@link GroupTerms.readsPrevious}. The flag stays when the member leaves: the next one runs the same code. */
   get readsPrevious (): boolean {
-    if (this.version !== this.view.version) this.update()
-    return this.wasPreviousRead
+    return this.upToDate.wasPreviousRead
   }
 
   /** See {@link KeyOwners.hasMakers}. The flag stays when the member leaves, because its values stay. */
   get hasMakers (): boolean {
-    if (this.version !== this.view.version) this.update()
-    return this.hadMakers
+    return this.upToDate.hadMakers
   }
 
   /** See {@link KeyOwners.hasClaims}. */
   get hasClaims (): boolean {
-    if (this.version !== this.view.version) this.update()
-    return this.hadClaims
+    return this.upToDate.hadClaims
   }
 
   /** See {@link GroupTerms.isSource}. The flag stays when the member leaves, because its values stay. */
   get isSource (): boolean {
-    if (this.version !== this.view.version) this.update()
-    return this.wasSource || this.termsOf(this.view.self)?.isSource === true
+    return this.upToDate.wasSource || this.termsOf(this.view.self)?.isSource === true
   }
 
   /** See {@link KeyOwners.passesNothingOn}. */
   get passesNothingOn (): boolean {
-    if (this.version !== this.view.version) this.update()
-    return this.isNothingPassedOn
+    return this.upToDate.isNothingPassedOn
   }
 
   /** See {@link KeyOwners.versions}. */
   get versions (): readonly string[] {
-    if (this.version !== this.view.version) this.update()
-    return this.loaderVersions
+    return this.upToDate.loaderVersions
   }
 
   /** See {@link KeyOwners.runningVersions}. */
@@ -147,14 +143,12 @@ export class GroupRing {
 
   /** See {@link KeyOwners.hasVariants}. */
   get hasVariants (): boolean {
-    if (this.version !== this.view.version) this.update()
-    return this.areVariantsElsewhere
+    return this.upToDate.areVariantsElsewhere
   }
 
   /** See {@link KeyOwners.hasMixedVersions}. */
   get hasMixedVersions (): boolean {
-    if (this.version !== this.view.version) this.update()
-    return this.hadMixedVersions
+    return this.upToDate.hadMixedVersions
   }
 
   /** See {@link KeyOwners.isOnlySet}. A member that has left counts too, because its values stay. */
@@ -164,8 +158,7 @@ export class GroupRing {
 
   /** Whether no member loads the group, has announced {@link GroupTerms.forbidsFills}, or depends on it. */
   get allowsFills (): boolean {
-    if (this.version !== this.view.version) this.update()
-    const { self, own } = this.view
+    const { self, own } = this.upToDate.view
     return this.othersAllowFills && !this.wasSource && own.isManual !== true && allowFills(this.termsOf(self))
   }
 
