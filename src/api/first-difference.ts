@@ -2,6 +2,7 @@
 
 import { isSameData } from '../memory/codec/index.ts'
 import { shownName } from '../util/shown-names.ts'
+import { isObject } from '../util/objects.ts'
 
 /**
  * The order of an object's properties does not count.
@@ -28,5 +29,5 @@ function pathIn (a: unknown, b: unknown, key: string, visited: Set<unknown>): st
 }
 
 function hasFields (value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !ArrayBuffer.isView(value)
+  return isObject(value) && !ArrayBuffer.isView(value)
 }

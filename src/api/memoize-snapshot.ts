@@ -5,6 +5,7 @@ import { isProxy } from 'node:util/types'
 import { isSignal } from '../base/validation.ts'
 import { copyData, isBuiltInData } from '../memory/codec/index.ts'
 import { dataOf, kindOf, signalsOf } from './memoize-arguments.ts'
+import { isObject } from '../util/objects.ts'
 
 export class ArgumentSnapshot {
   /** Nobody may change these; see {@link copy}. */
@@ -43,10 +44,6 @@ export class ArgumentSnapshot {
     return copyData(this.args, (object, copy) =>
       this.uncopied.has(object) || this.signals.has(object as AbortSignal) ? replace(object) : copyFields(object, copy))
   }
-}
-
-function isObject (value: unknown): boolean {
-  return typeof value === 'object' && value !== null
 }
 
 /** Whether an object consists of its fields. A frozen one, such as the constant of an enum, keeps its identity. */

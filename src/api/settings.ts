@@ -22,13 +22,8 @@ import {
   refuse,
   sizeOption, versionOption
 } from '../base/validation.ts'
-import type {
-  Discovery,
-  GroupcacheInit,
-  GroupcacheLog,
-  Timing,
-  TimingPreset
-} from '../base/types/groupcache.ts'
+import { hasMethods } from '../util/objects.ts'
+import type { Discovery, GroupcacheInit, Timing, TimingPreset } from '../base/types/groupcache.ts'
 
 /** Bytes handed over at a stop, keys and bookkeeping counted. */
 const DEFAULT_HAND_OVER_BYTES = 1024 * 1024 * 1024
@@ -164,10 +159,7 @@ function weightOption (weight: unknown = 1): number {
 }
 
 function logOption (log: GroupcacheInit['log']): GroupcacheInit['log'] {
-  const isLog =
-    log === undefined ||
-    log === false ||
-    (['info', 'warn'] as const).every(name => typeof (log as Partial<GroupcacheLog> | null)?.[name] === 'function')
+  const isLog = log === undefined || log === false || hasMethods(log, 'info', 'warn')
   if (!isLog) refuse('log', 'an object with the methods info and warn, such as console, or false', log)
   return log
 }

@@ -25,6 +25,7 @@ import { requireNetwork } from '../base/permissions.ts'
 import { listenByDefault, parseAddress } from '../transport/addresses.ts'
 import { warnOnce } from '../util/warnings.ts'
 import { isForRequests } from '../rpc/wire/versions.ts'
+import { isObject } from '../util/objects.ts'
 import type {
   GroupcacheInit,
   GroupcacheOptions,
@@ -167,12 +168,8 @@ export async function buildStandalone ({
 function privateKeyOption (value: PrivateKey): PrivateKey {
   // the message does not show the value, which is meant to be secret
   const { type, raw, publicKey, sign } = Object(value) as Partial<PrivateKey>
-  const isKey =
-    typeof type === 'string' &&
-    raw instanceof Uint8Array &&
-    typeof sign === 'function' &&
-    typeof publicKey === 'object' &&
-    publicKey !== null
+  const isKey = typeof type === 'string' && raw instanceof Uint8Array && typeof sign === 'function' &&
+    isObject(publicKey)
   if (!isKey) {
     throw new InvalidParametersError(
       "privateKey: expected a libp2p private key, such as generateKeyPair('Ed25519') of @libp2p/crypto/keys returns"

@@ -7,7 +7,8 @@ import { SIGNALS, hasHandler, stopListener, warningsPrinted } from '../util/sign
 import { warn } from '../util/warnings.ts'
 import { ofProcess } from '../util/of-process.ts'
 import { runDrain } from './drain.ts'
-import { closeServer, hasMethods, stopOptions, type StopOptions } from './web-server.ts'
+import { closeServer, stopOptions, type StopOptions } from './web-server.ts'
+import { hasMethods } from '../util/objects.ts'
 
 /** Milliseconds after which a signal that has not ended the process counts as ignored. */
 const IGNORED_AFTER = 100

@@ -4,6 +4,7 @@ import { constants } from 'node:os'
 import { nextRound } from '../util/clock.ts'
 import { booleanOption, durationOption, functionOption, optionsObject, refuse } from '../base/validation.ts'
 import { drainTimeout, endsWithin, extendDrains } from './drain.ts'
+import { hasMethods } from '../util/objects.ts'
 import type { Duration } from '../base/types/group.ts'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Server as NetServer, Socket } from 'node:net'
@@ -105,10 +106,6 @@ function checkSignals (signals: unknown): void {
 function checkServer (server: unknown): void {
   if (isNodeServer(server) || isBunServer(server) || isDenoServer(server)) return
   refuse('server', 'a web server, as app.listen() returns it', server)
-}
-
-export function hasMethods (value: unknown, ...names: string[]): boolean {
-  return names.every(name => typeof Reflect.get(Object(value) as object, name) === 'function')
 }
 
 function isNodeServer (server: unknown): server is NodeServer {

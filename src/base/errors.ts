@@ -4,6 +4,7 @@
 
 import { InvalidParametersError, NotStartedError, type PeerId } from '@libp2p/interface'
 import { isTemporalDuration } from '../util/units.ts'
+import { defineField, isObject } from '../util/objects.ts'
 
 export interface KeyErrorInit {
   group: string
@@ -22,7 +23,7 @@ function keyOf ({ group }: KeyErrorInit): string {
 
 /** Gives an error a property that loggers leave out. */
 function hide (err: Error, name: string, value: unknown): void {
-  Object.defineProperty(err, name, { value, writable: true, configurable: true })
+  defineField(err, name, value, false)
 }
 
 function causeOf ({ cause }: ErrorOptions): ErrorOptions | undefined {
@@ -116,7 +117,7 @@ export type HttpFields = Pick<LoadError, 'status' | 'statusCode' | 'expose' | 'h
  * `statusCode` if either is there: frameworks differ in which they read.
  */
 function httpFieldsOf (thrown: unknown): HttpFields {
-  if (typeof thrown !== 'object' || thrown === null) return {}
+  if (!isObject(thrown)) return {}
   const fields: Record<string, unknown> = {}
   try {
     const { status, statusCode = status, expose, headers } = thrown as Record<string, unknown>
@@ -124,7 +125,7 @@ function httpFieldsOf (thrown: unknown): HttpFields {
       Object.assign(fields, { status: typeof status === 'number' ? status : statusCode, statusCode })
     }
     if (typeof expose === 'boolean') fields.expose = expose
-    if (typeof headers === 'object' && headers !== null) fields.headers = headers
+    if (isObject(headers)) fields.headers = headers
     const { isBoom, output } = thrown as { isBoom?: unknown; output?: { statusCode?: unknown; headers?: object } }
     if (isBoom === true && typeof output?.statusCode === 'number') {
       Object.assign(fields, {
@@ -213,7 +214,7 @@ export class LoadCircleError extends Error {
  */
 export function isCircular (err: unknown): boolean {
   let cause = err
-  for (let depth = 0; depth < MAX_CAUSES && typeof cause === 'object' && cause !== null; depth++) {
+  for (let depth = 0; depth < MAX_CAUSES && isObject(cause); depth++) {
     if ('circle' in cause && cause.circle !== undefined) return true
     cause = (cause as { cause?: unknown }).cause
   }

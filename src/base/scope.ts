@@ -9,6 +9,7 @@ import { OwnStorage, listStores } from '../util/async-stores.ts'
 import { outside, thisContext, type Enter } from '../util/outside.ts'
 import { show } from './errors.ts'
 import { refuse } from './validation.ts'
+import { hasMethods } from '../util/objects.ts'
 import type { MemoizeScope } from './types/memoize.ts'
 
 /** What the guard knows of a loader or function whose result is shared. */
@@ -40,8 +41,7 @@ const runs = new OwnStorage<SharedRun>()
 
 export function scopeOption (value: unknown): MemoizeScope | false | undefined {
   if (value === undefined || value === false) return value
-  const { getStore, run } = Object(value) as Record<string, unknown>
-  if (typeof getStore !== 'function' || typeof run !== 'function') {
+  if (!hasMethods(value, 'getStore', 'run')) {
     refuse('scope', 'an AsyncLocalStorage, an object with its methods getStore and run, or false', value)
   }
   return value as MemoizeScope

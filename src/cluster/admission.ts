@@ -15,6 +15,7 @@ import type { MemberRecord } from '../membership/member-record.ts'
 import { ManualMembership } from './manual-membership.ts'
 import type { Refusal } from './refusal.ts'
 import { SharedAddresses } from './shared-addresses.ts'
+import { isObject } from '../util/objects.ts'
 import type { Member, SignalOptions } from '../base/types/group.ts'
 import type { TableExchange } from '../rpc/table-exchange.ts'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -90,7 +91,7 @@ export class Admission {
    */
   async replace (peers: Iterable<string | Multiaddr>, keep?: ReadonlySet<string>): Promise<void> {
     const { view } = this.#node
-    if (peers === null || typeof peers !== 'object' || !(Symbol.iterator in peers)) {
+    if (!isObject(peers) || !(Symbol.iterator in peers)) {
       refuse('peers', 'an iterable of multiaddrs', peers)
     }
     this.#checkOpen()

@@ -3,6 +3,7 @@
 import { messageOf, show } from '../base/errors.ts'
 import { parseAddresses } from '../transport/port-ranges.ts'
 import { MAX_LISTED_ADDRESSES } from '../util/constants.ts'
+import { isObject } from '../util/objects.ts'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 /**
@@ -13,7 +14,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
  * @throws TypeError if the list is a string or not iterable; and whatever the list throws while it is read
  */
 export function readList (list: unknown, known: readonly Multiaddr[] = []): { addresses: Multiaddr[], fault?: string } {
-  if (list === null || typeof list !== 'object' || !(Symbol.iterator in list)) {
+  if (!isObject(list) || !(Symbol.iterator in list)) {
     throw new TypeError(`expected an iterable of multiaddrs, got ${show(list)}`)
   }
   const unique = new Map<string, Multiaddr>()

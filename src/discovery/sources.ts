@@ -10,6 +10,7 @@ import { readList } from './read-list.ts'
 import { FailureFilter } from '../base/failure-filter.ts'
 import { within, type Clock } from '../util/clock.ts'
 import { warn } from '../util/warnings.ts'
+import { hasMethods } from '../util/objects.ts'
 import type { Discovery, DiscoverySource } from '../base/types/groupcache.ts'
 import type { SourceContext } from './context.ts'
 import type { Isolation } from './isolation.ts'
@@ -169,6 +170,5 @@ export class Sources {
 }
 
 function isSource (value: unknown): value is DiscoverySource {
-  const { start, stop } = Object(value) as Record<string, unknown>
-  return typeof value === 'object' && typeof start === 'function' && typeof stop === 'function'
+  return typeof value === 'object' && hasMethods(value, 'start', 'stop')
 }

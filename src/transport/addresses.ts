@@ -8,6 +8,7 @@ import {
 import { networkInterfaces, type NetworkInterfaceInfo } from 'node:os'
 import { messageOf, show } from '../base/errors.ts'
 import { putLast } from '../util/limits.ts'
+import { isObject } from '../util/objects.ts'
 
 const NAMES: ReadonlySet<number> = new Set([CODE_DNS, CODE_DNS4, CODE_DNS6, CODE_DNSADDR])
 
@@ -139,7 +140,7 @@ export function isPeerIdText (text: string): boolean {
 
 /** Whether a value is a libp2p PeerId object, and not a string or an address. */
 export function isPeerId (value: unknown): value is PeerId {
-  return typeof value === 'object' && value !== null && 'toMultihash' in value
+  return isObject(value) && 'toMultihash' in value
 }
 
 /**

@@ -1,5 +1,7 @@
 // Lets an error be kept without the request in which it was thrown.
 
+import { isObject } from './objects.ts'
+
 /** The most objects that are searched for further errors. */
 const MAX_VISITED = 64
 
@@ -24,6 +26,6 @@ export function releaseFrames (err: object): void {
 
 /** Other instances in an error are the machinery of a driver, such as its connection. */
 function mayHoldErrors (value: unknown): value is object {
-  return typeof value === 'object' && value !== null &&
+  return isObject(value) &&
     ('stack' in value || Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype)
 }

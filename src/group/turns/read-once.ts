@@ -3,6 +3,7 @@
 
 import { Socket } from 'node:net'
 import { LoadError } from '../../base/errors.ts'
+import { isObject } from '../../util/objects.ts'
 
 /** Deep enough for the stream in `error.cause.response.data`. */
 const MAX_DEPTH = 3
@@ -32,7 +33,7 @@ export function isForAnother (maker: object | undefined, err: unknown): boolean 
 }
 
 function isReadOnce (value: unknown, depth: number): boolean {
-  if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value) || value instanceof Socket) return false
+  if (!isObject(value) || ArrayBuffer.isView(value) || value instanceof Socket) return false
   const { bodyUsed, locked, readable, next } = value as Readable
   // a thrown Response without a body still has headers, which frameworks change
   if (typeof bodyUsed === 'boolean') return depth === 0 || (!bodyUsed && (value as Readable).body !== null)

@@ -3,6 +3,7 @@
 import { InvalidParametersError } from '@libp2p/interface'
 import { MAX_REMOVED_TAGS } from '../../util/constants.ts'
 import { HttpError } from './http-error.ts'
+import { isObject } from '../../util/objects.ts'
 import type { RequestContext } from './context.ts'
 
 /** Items of arrays and objects in one body, at any depth. It leaves room for the longest list of tags. */
@@ -15,7 +16,7 @@ export async function bodyField<T = string> (c: RequestContext, name: string): P
   const bytes = new Uint8Array(await c.req.arrayBuffer().catch(() => new ArrayBuffer(0)))
   if (hasTooManyItems(bytes)) throw new HttpError(413, 'BodyTooLarge', `a body may have at most ${MAX_ITEMS} items`)
   const body = parsed(bytes)
-  if (body === null || typeof body !== 'object' || Array.isArray(body)) {
+  if (!isObject(body) || Array.isArray(body)) {
     throw new InvalidParametersError('body: expected a JSON object')
   }
   return Reflect.get(body, name) as T

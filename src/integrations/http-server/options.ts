@@ -16,6 +16,7 @@ import {
   refuse,
   sizeOption
 } from '../../base/validation.ts'
+import { hasMethods } from '../../util/objects.ts'
 import type { InternalCache } from '../internals.ts'
 import type { Lifetimes } from './origin/freshness.ts'
 import type { Duration, Group, Size } from '../../base/types/group.ts'
@@ -319,11 +320,7 @@ function groupsOption (groups: unknown = { default: {} }): ServerSettings['group
 }
 
 function isGroup (options: unknown): options is Group<unknown> {
-  return (
-    options !== null &&
-    typeof options === 'object' &&
-    ['get', 'remove', 'locate'].every(name => typeof (options as Record<string, unknown>)[name] === 'function')
-  )
+  return typeof options === 'object' && hasMethods(options, 'get', 'remove', 'locate')
 }
 
 function ttlOption (what: string, value: unknown, fallback: number): number | 'heuristic' {

@@ -5,6 +5,7 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { nameOption, numberOption, optionsObject, refuse, toMilliseconds } from '../../base/validation.ts'
 import { isTemporalDuration } from '../../util/units.ts'
 import { groupSettings } from '../internals.ts'
+import { hasMethods } from '../../util/objects.ts'
 import type { Duration, Size } from '../../base/types/group.ts'
 import type { Groupcache } from '../../base/types/groupcache.ts'
 
@@ -110,7 +111,7 @@ export function driverSettings (given: UnstorageOptions & { driver?: string, nit
   if (cluster !== undefined) nameOption('cluster', cluster)
   if (cache !== undefined) {
     if (cluster !== undefined) refuse('cluster', 'none together with `cache`', cluster)
-    if (!['group', 'then'].some(name => typeof Reflect.get(Object(cache) as object, name) === 'function')) {
+    if (!hasMethods(cache, 'group') && !hasMethods(cache, 'then')) {
       refuse('cache', 'a cache, or a promise of one', cache)
     }
   }

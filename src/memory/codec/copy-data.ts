@@ -3,6 +3,7 @@
 
 import { builtInTypeOf, fieldNamesOf, typeOfPrototype, type BuiltInType } from './data.ts'
 import { copyTemporal } from './temporal.ts'
+import { defineField } from '../../util/objects.ts'
 
 /** Returns what takes the place of an object that is not built-in data. @param copy - copies a part of the object */
 export type CopyOther = (object: object, copy: (part: unknown) => unknown) => unknown
@@ -29,10 +30,7 @@ export function copyData<T> (value: T, copyOther: CopyOther = object => object):
       const part = copy(Reflect.get(original, name))
       // assigning is faster, but would set the prototype for `__proto__`
       if (type !== 'Error' && name !== '__proto__') (target as Record<string, unknown>)[name] = part
-      else {
-        const enumerable = Object.prototype.propertyIsEnumerable.call(original, name)
-        Object.defineProperty(target, name, { value: part, enumerable, configurable: true, writable: true })
-      }
+      else defineField(target, name, part, Object.prototype.propertyIsEnumerable.call(original, name))
     }
     const prototype = Object.getPrototypeOf(original) as object | null
     const isKept = Object.getPrototypeOf(target) === prototype || typeOfPrototype(prototype) === undefined

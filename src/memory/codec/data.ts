@@ -3,6 +3,7 @@
 
 import { inspect, isDeepStrictEqual, types } from 'node:util'
 import { temporalTypeOf } from './temporal.ts'
+import { isObject } from '../../util/objects.ts'
 
 export type BuiltInType =
   'Object' | 'Array' | 'Map' | 'Set' | 'Date' | 'RegExp' | 'ArrayBuffer' | 'View' | 'Boxed' | 'URL' |
@@ -142,7 +143,7 @@ export function hasOnlyIndexes (array: readonly unknown[]): boolean {
 
 /** Whether a value consists only of built-in data, and so can hold no connection or transaction. */
 export function isBuiltInData (value: unknown, seen = new Set<unknown>()): boolean {
-  if (typeof value !== 'object' || value === null || seen.has(value)) return typeof value !== 'function'
+  if (!isObject(value) || seen.has(value)) return typeof value !== 'function'
   seen.add(value)
   const type = builtInTypeOf(value)
   return type !== undefined && partsOf(value, type).every(part => isBuiltInData(part, seen))

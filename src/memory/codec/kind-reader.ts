@@ -7,6 +7,7 @@ import { ERROR_TYPES, fieldsOfError } from './data.ts'
 import { WHOLE } from './plain.ts'
 import { UnreadableError } from './refusals.ts'
 import { temporalType } from './temporal.ts'
+import { defineField } from '../../util/objects.ts'
 
 /** Undoes the work of the writer for one value, in place where it can. */
 export class KindReader {
@@ -106,12 +107,7 @@ export class KindReader {
   private define (object: object, entries: readonly unknown[], hidden: readonly string[] = []): void {
     for (let i = 0; i < entries.length; i += 2) {
       const name = this.text(entries[i])
-      Object.defineProperty(object, name, {
-        value: this.read(entries[i + 1]),
-        enumerable: !hidden.includes(name),
-        configurable: true,
-        writable: true
-      })
+      defineField(object, name, this.read(entries[i + 1]), !hidden.includes(name))
     }
   }
 }
@@ -130,7 +126,7 @@ function withTraits (object: object, traits: unknown): object {
     const value: unknown = Reflect.get(object, name)
     // deleting it first restores the order
     Reflect.deleteProperty(object, name)
-    Object.defineProperty(object, name, { value, enumerable: true, configurable: true, writable: true })
+    defineField(object, name, value, true)
   }
   return object
 }
@@ -165,7 +161,7 @@ function setLength (array: unknown[], length: unknown): void {
 function errorOf (name: string, message: string, stack: string): Error {
   const Type = globalThis[ERROR_TYPES.find(type => type === name) ?? 'Error']
   const error = Object.setPrototypeOf(new Error(message), Type.prototype) as Error
-  if (error.name !== name) Object.defineProperty(error, 'name', { value: name, configurable: true, writable: true })
+  if (error.name !== name) defineField(error, 'name', name, false)
   error.stack = stack
   return error
 }

@@ -5,6 +5,7 @@ import { isDeepStrictEqual, types } from 'node:util'
 import { declaredTypeOf } from './data.ts'
 import { hasHiddenState } from './hidden-state.ts'
 import { temporalStateOf } from './temporal.ts'
+import { isObject } from '../../util/objects.ts'
 
 /** An instance with hidden state is compared by its JSON as well. Without `toJSON`, it equals only itself. */
 export function isSameData (a: unknown, b: unknown): boolean {
@@ -32,10 +33,6 @@ function hasSameHiddenState (a: unknown, b: unknown, visited: Map<object, Set<ob
     return (!isError || isDeepStrictEqual(left, right)) && hasSameHiddenState(left, right, visited)
   }
   return Reflect.ownKeys(a).every(isSameField)
-}
-
-function isObject (value: unknown): value is object {
-  return typeof value === 'object' && value !== null
 }
 
 function hasJson (value: { toJSON?: unknown }): value is { toJSON (): unknown } {
