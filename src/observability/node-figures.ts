@@ -163,10 +163,9 @@ export class NodeFigures {
     const now = this.#node.clock.now()
     return this.#cached.map(group => {
       const figures = figuresOf(group)
-      const recent = this.#recent.get(group) ?? new Recent(this.#sampledAt)
+      const recent = this.#recent.getOrInsertComputed(group, () => new Recent(this.#sampledAt))
       // with a leading spread, V8 would make new hidden classes for each sample
       const report = Object.assign(figures, recent.until(now, figures))
-      this.#recent.set(group, recent)
       if (isSample) recent.add(now, figures)
       return report
     })

@@ -27,11 +27,11 @@ const optionsOf = ofProcess('keyv options', () => new WeakMap<object, Options>()
 export function openSharedGroup (
   cache: Pick<Groupcache, 'group'>, name: string, options: Options, defaults: Options
 ): Group<unknown, undefined> {
-  const known = groups.get(cache) ?? new Map<string, Group<unknown, undefined>>()
+  const known = groups.getOrInsert(cache, new Map())
   let group = known.get(name)
   if (group === undefined) {
     group = cache.group<unknown>(name, { ...defaults, ...options })
-    groups.set(cache, known.set(name, group))
+    known.set(name, group)
     optionsOf.set(group, { ...defaults, ...options })
     return group
   }

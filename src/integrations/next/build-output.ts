@@ -31,9 +31,7 @@ interface Build extends Manifest { readonly id: string }
 const builds = new Map<string, Promise<Build>>()
 
 export function buildOf (serverDistDir: string): Promise<Build> {
-  const build = builds.get(serverDistDir) ?? readBuild(serverDistDir)
-  builds.set(serverDistDir, build)
-  return build
+  return builds.getOrInsertComputed(serverDistDir, readBuild)
 }
 
 /**

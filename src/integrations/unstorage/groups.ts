@@ -15,9 +15,7 @@ const groups = ofProcess('unstorage groups', () => new WeakMap<object, Map<strin
 
 /** @throws DuplicateGroupError when the application has a group of this name */
 export function openGroup (cache: Groupcache, name: string, maxBytes: Size | undefined): Group<unknown, undefined> {
-  const known = groups.get(cache) ?? new Map<string, Group<unknown, undefined>>()
   // keys may be the tokens of sessions
-  const group = known.get(name) ?? cache.group<unknown>(name, { maxBytes, hedge: HEDGE, privateKeys: true })
-  groups.set(cache, known.set(name, group))
-  return group
+  return groups.getOrInsert(cache, new Map())
+    .getOrInsertComputed(name, () => cache.group<unknown>(name, { maxBytes, hedge: HEDGE, privateKeys: true }))
 }

@@ -40,8 +40,7 @@ export function useMember (cluster: string | undefined): MemberUse {
   const { node, maxBytes } = memberOptions({ cluster })
   // with a quorum, callers must learn of a failed write
   const defaults = node.quorum === undefined && { maxWriteWait: MAX_WRITE_WAIT }
-  const member = members.get(node.cluster) ?? startMember({ ...defaults, ...node })
-  members.set(node.cluster, member)
+  const member = members.getOrInsertComputed(node.cluster, () => startMember({ ...defaults, ...node }))
   member.users++
   return {
     cache: member.cache,

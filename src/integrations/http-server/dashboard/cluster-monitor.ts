@@ -108,11 +108,8 @@ export class ClusterMonitor {
     for (const id of this.#pollers.keys()) if (!ids.includes(id)) this.#pollers.delete(id)
     const reports = this.#listAnswered().flatMap(({ figures }) => figures.hottest)
     this.#askedKeys = topKeys(reports, 'rate', MAX_HOTTEST, (a, b) => ({ ...a, rate: a.rate + b.rate }))
-    const answers = ids.map(id => {
-      const poller = this.#pollers.get(id) ?? new MemberPoller()
-      this.#pollers.set(id, poller)
-      return poller.poll(id, this.#server, this.#askedKeys, this.#history)
-    })
+    const answers = ids.map(id => this.#pollers.getOrInsertComputed(id, () => new MemberPoller())
+      .poll(id, this.#server, this.#askedKeys, this.#history))
     await within(systemClock, ROUND_TIMEOUT, Promise.all(answers), () => {})
   }
 
