@@ -169,14 +169,9 @@ async function endNodeServer (server: NodeServer, ms: number): Promise<void> {
   const closeIdleConnections = server.closeIdleConnections?.bind(server) ?? (() => {})
   server.closeIdleConnections = () => { if (!isSending(server)) closeIdleConnections() }
   const sweep = setInterval(() => { void caughtUp().then(() => { server.closeIdleConnections?.() }) }, SWEEP)
-  let late: NodeJS.Timeout | undefined
-  await new Promise(resolve => {
-    // a server waits for its WebSockets and its sessions of HTTP/2, and has no way to close them
-    late = setTimeout(() => { resolve(server.closeAllConnections?.()) }, ms)
-    server.close(resolve)
-  })
+  // a server waits for its WebSockets and its sessions of HTTP/2, and has no way to close them
+  if (!await endsWithin(ms, new Promise(resolve => { server.close(resolve) }))) server.closeAllConnections?.()
   clearInterval(sweep)
-  clearTimeout(late)
   server.closeIdleConnections = closeIdleConnections
 }
 
