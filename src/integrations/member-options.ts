@@ -15,12 +15,11 @@ interface MemberOptions {
 }
 
 /** @throws InvalidParametersError for a variable that is malformed or missing */
-export function memberOptions (
-  given: GroupcacheOptions, isDevelopment = process.env.NODE_ENV === 'development'
-): MemberOptions {
+export function memberOptions (given: GroupcacheOptions): MemberOptions {
   const { env } = process
   // developers on one network must not share a cache: each has a database of their own
-  const isAlone = isDevelopment && (given.discovery ?? env.GROUPCACHE_DISCOVERY ?? env.GROUPCACHE_CONFIG) === undefined
+  const isAlone = process.env.NODE_ENV === 'development' &&
+    (given.discovery ?? env.GROUPCACHE_DISCOVERY ?? env.GROUPCACHE_CONFIG) === undefined
   const config = new Config(isAlone ? { ...env, GROUPCACHE_DISCOVERY: 'none' } : env)
   const { maxBytes, ...node } = optionsOf(config)
   const options = defined({ listen: defaultListen(config), ...node, ...defined(given) })

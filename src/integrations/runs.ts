@@ -12,7 +12,6 @@
 
 import { LRUCache } from 'lru-cache'
 import { systemClock, within, type Timer } from '../util/clock.ts'
-import { DEFAULT_HEDGE } from '../util/constants.ts'
 import { outside, outsideButTraced, resultOutside } from '../util/outside.ts'
 import type { Claim } from '../base/types/group.ts'
 import type { InternalGroup } from './internals.ts'
@@ -86,7 +85,7 @@ export class Runs {
    * @param turns - a group in which the names of entries are no other keys
    * @param hedge - the `hedge` of the group that has the entries
    */
-  constructor (turns: InternalGroup<unknown>, hedge = DEFAULT_HEDGE) {
+  constructor (turns: InternalGroup<unknown>, hedge: number) {
     this.#turns = turns
     this.#hedge = hedge
   }

@@ -63,8 +63,7 @@ export class LocalStatus {
 
   status (): Status {
     const cache = this.#cache
-    const { members, connections } = cache.stats()
-    const groups = this.#cache.stats().groups
+    const { members, connections, groups } = cache.stats()
     try {
       const { rss, heapUsed } = process.memoryUsage()
       this.#memory = { rss, heapUsed }
