@@ -5,7 +5,7 @@ import { isDeepStrictEqual, types } from 'node:util'
 import { declaredTypeOf } from './data.ts'
 import { hasHiddenState } from './hidden-state.ts'
 import { temporalStateOf } from './temporal.ts'
-import { isObject } from '../../util/objects.ts'
+import { hasToJSON, isObject } from '../../util/objects.ts'
 
 /** An instance with hidden state is compared by its JSON as well. Without `toJSON`, it equals only itself. */
 export function isSameData (a: unknown, b: unknown): boolean {
@@ -25,7 +25,7 @@ function hasSameHiddenState (a: unknown, b: unknown, visited: Map<object, Set<ob
     return isDeepStrictEqual(left, right) && hasSameHiddenState(left, right, visited)
   }
   if (type === undefined && hasHiddenState(a)) {
-    if (!hasJson(a) || !hasJson(b) || !isSameData(a.toJSON(), b.toJSON())) return false
+    if (!hasToJSON(a) || !hasToJSON(b) || !isSameData(a.toJSON(), b.toJSON())) return false
   }
   const isSameField = (name: PropertyKey): boolean => {
     const [left, right] = [a, b].map(each => Object.getOwnPropertyDescriptor(each, name)?.value as unknown)
@@ -33,8 +33,4 @@ function hasSameHiddenState (a: unknown, b: unknown, visited: Map<object, Set<ob
     return (!isError || isDeepStrictEqual(left, right)) && hasSameHiddenState(left, right, visited)
   }
   return Reflect.ownKeys(a).every(isSameField)
-}
-
-function hasJson (value: { toJSON?: unknown }): value is { toJSON (): unknown } {
-  return typeof value.toJSON === 'function'
 }
