@@ -45,7 +45,7 @@ export function refuseKey (what: string, expected: string, value: unknown): neve
 export function checkKey (key: unknown): asserts key is string {
   // UTF-8 needs at most three bytes for a UTF-16 unit, so short keys need not be measured
   if (typeof key !== 'string' || key.length * 3 > MAX_KEY_BYTES || !key.isWellFormed()) checkUnusualKey(key)
-  else if (isVariant(key)) refuseKey('key', 'one that does not end as the cache marks its versions', key)
+  if (isVariant(key)) refuseKey('key', 'one that does not end as the cache marks its versions', key)
 }
 
 /** Whether {@link checkKey} accepts a string. */
@@ -53,7 +53,7 @@ export function isValidKey (key: string): boolean {
   return key.isWellFormed() && (key.length * 3 <= MAX_KEY_BYTES || Buffer.byteLength(key) <= MAX_KEY_BYTES)
 }
 
-function checkUnusualKey (key: unknown): void {
+function checkUnusualKey (key: unknown): asserts key is string {
   if (typeof key !== 'string') refuseKey('key', 'a string', key)
   if (Buffer.byteLength(key) > MAX_KEY_BYTES) refuse('key', `at most ${MAX_KEY_BYTES} bytes of UTF-8`, key)
   if (!key.isWellFormed()) refuseKey('key', 'a well-formed string (no lone surrogates)', key)

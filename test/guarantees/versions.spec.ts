@@ -321,8 +321,11 @@ describe('versions', () => {
     expect(found.map(value => value.slice(-3))).to.deep.equal(['old', 'new'])
   })
 
-  it('cannot be named by a key', async () => {
+  it('cannot be named by a key of any length', async () => {
     const [old] = await openBoth(WAYS['load'] as Open)
-    expect(await rejection(old.get('k\0\x7fvariant0000000'))).to.have.property('name', 'InvalidParametersError')
+    for (const length of [1, 22_000, 65_000]) {
+      const getting = old.get(`${'k'.repeat(length)}\0\x7fvariant0000000`)
+      expect(await rejection(getting), `${length}`).to.have.property('name', 'InvalidParametersError')
+    }
   })
 })
