@@ -15,7 +15,7 @@ const FAULT_STRIDE = 17
 
 const SETUP = { hasTags: true, copies: 2, isHot: true, isEndless: false } as const
 /** Programs that only one seed in hundreds leads to. */
-const RARE: Record<string, Omit<Program, 'members'>> = {
+const RARE: Record<string, Omit<Program, 'members'> & Partial<Program>> = {
   'a write ends the back-off of a function that has read a value with too many tags': {
     limits: { MAX_TAGS: 8 },
     setup: { ...SETUP, kind: 'getOrSet' },
@@ -27,6 +27,14 @@ const RARE: Record<string, Omit<Program, 'members'>> = {
     setup: { ...SETUP, kind: 'memoize', hasTags: false, copies: 1 },
     seed: 9950,
     lines: [['a', 'clear()'], ['script', "set('7')"]]
+  },
+  'a result that is made right after a block outlasts the late copy of a mailed removal': {
+    setup: { ...SETUP, kind: 'load', hasTags: false, copies: 1 },
+    members: 2,
+    seed: 1,
+    lines: [
+      ['b', 'page()'], ['b', 'block'], ['a', 'remove(7)'], ['a', 'wait 5 ms'], ['a', 'wait 5 ms'], ['b', 'page()']
+    ]
   },
   'a write removes a key that a failed inner write has set': {
     limits: {},
@@ -71,7 +79,7 @@ describe('generated programs', function () {
 
   for (const [rule, program] of Object.entries(RARE)) {
     it(`show that ${rule}`, async () => {
-      expect((await run({ ...program, members: 1 })).fault).to.equal(undefined)
+      expect((await run({ members: 1, ...program })).fault).to.equal(undefined)
     })
   }
 

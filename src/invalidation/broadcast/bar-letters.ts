@@ -1,15 +1,22 @@
-// Sends BAR to a member's mailbox, when the member's event loop has not acknowledged it in time.
+// Sends BAR to a member's mailbox, when the member's event loop has not acknowledged it in time. BAR and LIFT then reach
+// the member twice, in either order.
 
 import { hash32 } from '../../ring/hash-ring.ts'
 import { FIRST_BAR, LIFT, type BarRequest, type LiftRequest } from '../../rpc/messages/invalidation.ts'
+import { dropOldest } from '../../util/limits.ts'
 import { hashesOf } from './machine.ts'
 import type { Line } from '../../rpc/mail/line.ts'
 import type { Ports } from '../ports.ts'
+
+/** A full mailbox holds the letters of about this many broadcasts. */
+const MAX_COMPLETED = 16_384
 
 export class BarLetters {
   readonly #ports: Ports
   /** For each line, the broadcasts whose BAR it has carried, and whose LIFT it has not. */
   readonly #barred = new WeakMap<Line, Set<number>>()
+  /** The broadcasts that letters have completed at this member, and whose BAR may still come on a stream. */
+  readonly #completed = new Set<number>()
 
   constructor (ports: Ports) {
     this.#ports = ports
@@ -37,5 +44,21 @@ export class BarLetters {
     const { line } = this.#ports.network.peer(id).mailbox
     const hasCarriedBar = line !== undefined && this.#barred.get(line)?.delete(request.id) === true
     if (hasCarriedBar) line.sendLetter(LIFT, request, () => {})
+  }
+
+  /** Call this for each LIFT in this member's mailbox. */
+  onMailedLift ({ id, outcome }: LiftRequest): void {
+    if (outcome === 'complete') dropOldest(this.#completed.add(id), MAX_COMPLETED)
+  }
+
+  /**
+   * Whether a BAR on a stream is of a broadcast that is complete, and so must be ignored. Otherwise a result is loaded
+   * twice:
+   * 1. A block ends, and a call applies the letters with BAR and LIFT.
+   * 2. The call begins to build a page from the key that was removed.
+   * 3. BAR arrives on the stream, and the page is discarded.
+   */
+  takeCompleted (id: number): boolean {
+    return this.#completed.delete(id)
   }
 }

@@ -153,14 +153,18 @@ export class Broadcaster {
       new Promise(resolve => { this.#machine.onBar(request, from, isFirst, resolve) })
     answerers
       .on(SUBMIT, (_peer, submission) => this.#onSubmit(submission))
-      .on(FIRST_BAR, (peer, request, stream) => onBar(request, { peer, stream }, true))
+      .on(FIRST_BAR, (peer, request, stream) =>
+        this.#letters.takeCompleted(request.id) ? [] : onBar(request, { peer, stream }, true))
       .on(BAR, async (peer, request, stream) => { await onBar(request, { peer, stream }, false) })
       .on(EASE, (_peer, id) => { this.#machine.onEase(id) })
       .on(LIFT, (_peer, request) => { this.#machine.onLift(request) })
     this.#ports.mailbox
       .on(FIRST_BAR, (sender, request) => { void onBar(request, sender, true) })
       .on(EASE, (_peer, id) => { this.#machine.onEase(id) })
-      .on(LIFT, (_sender, request) => { this.#machine.onLift(request) })
+      .on(LIFT, (_sender, request) => {
+        this.#letters.onMailedLift(request)
+        this.#machine.onLift(request)
+      })
   }
 
   /** @param lost - the member that left, if nothing else has changed */

@@ -50,7 +50,9 @@ export function * blocks (): Generator<Program> {
     const writes = stepsFor(setup, 'write')
     for (const first of writes) {
       for (const second of [...stepsFor(setup, 'read'), ...writes]) {
-        const lines: Line[] = [...warmUp, ['b', 'block'], ['a', first], ['b', second]]
+        // after a pause, the letter that lifts the write's bar has come too
+        const pause: Line[] = seed % 2 === 0 ? [] : [['a', 'wait 5 ms'], ['a', 'wait 5 ms']]
+        const lines: Line[] = [...warmUp, ['b', 'block'], ['a', first], ...pause, ['b', second]]
         yield { setup: { ...setup, copies: seed % 3 === 0 ? 2 : 1 }, members: 2, lines, seed: seed++ }
       }
     }

@@ -101,6 +101,8 @@ export class World {
       for (const line of lines) await this.#take(line)
       for (const process of this.#processes.values()) await this.#finish(process)
       const messages = this.#messages
+      // a read beside a block may be hedged, which would hide that a result was lost
+      if (history.blocks > 0) await sleep(2 * HOLD_TIME)
       await this.#readEverywhere()
       await this.age(FINAL_AGES[seed % FINAL_AGES.length] as number)
       await this.#readEverywhere()
@@ -152,14 +154,8 @@ export class World {
     const lines = linesOf(this.#processOf(app).member)
     if (lines === undefined) return
     lines.blockedUntil = Date.now() + BLOCK_TIME
-    this.#history.travelTime = Math.max(this.#history.travelTime, 2 * LATENCY + BLOCK_TIME)
-    // a repeated removal may cost a query
-    const loss = this.#history.beginLoss(value => value.setBy !== undefined)
     this.#history.blocks++
-    setTimeout(() => {
-      this.#history.endWrite(loss)
-      this.#history.blocks--
-    }, 2 * HOLD_TIME)
+    setTimeout(() => { this.#history.blocks-- }, 2 * HOLD_TIME)
   }
 
   /** Kills a process, unless it is the last owner. */
