@@ -52,7 +52,7 @@ export class GroupRing {
   private last: LastTerms | undefined
   private othersAllowFills = false
   private hadMakers = false
-  private hadClaims = false
+  private hadUnversionedMakers = false
   private wereFillsForbidden = false
   private wasSource = false
   private isNothingPassedOn = false
@@ -116,9 +116,9 @@ export class GroupRing {
     return this.upToDate.hadMakers
   }
 
-  /** See {@link KeyOwners.hasClaims}. */
-  get hasClaims (): boolean {
-    return this.upToDate.hadClaims
+  /** See {@link KeyOwners.hasUnversionedMakers}. */
+  get hasUnversionedMakers (): boolean {
+    return this.upToDate.hadUnversionedMakers
   }
 
   /** See {@link GroupTerms.isSource}. The flag stays when the member leaves, because its values stay. */
@@ -297,7 +297,7 @@ export class GroupRing {
       allowFills(all[i + 1]) && (all[i + 1] !== undefined || view.groupsOf(id)?.announced?.has(this.digest) !== true))
     const loaders = all.filter(terms => terms?.hasLoader)
     this.hadMakers ||= [...all, ...adopted].some(terms => terms?.hasLoader === true || terms?.hasClosures)
-    this.hadClaims ||= all.some(terms => terms?.hasClaims)
+    this.hadUnversionedMakers ||= all.some(terms => terms?.hasClaims) || loaders.some(terms => !terms?.version)
     this.wereFillsForbidden ||= !all.every(allowFills)
     this.isNothingPassedOn = all.some(terms => terms?.passesNothingOn)
     this.wasSource ||= [...all, ...adopted].some(terms => terms?.isSource)

@@ -248,7 +248,7 @@ export abstract class GroupState<V> {
 
   /** Call this at each `claim`. */
   noteClaim (): void {
-    if (this.hasClaims || this.hasLoader) return
+    if (this.hasClaims) return
     this.hasClaims = true
     this.host.onTerms?.()
   }
@@ -275,9 +275,9 @@ export abstract class GroupState<V> {
     return this.hasLoader || this.hasClosures || this.ring.hasMakers
   }
 
-  /** Whether any member is known to make missing values: as {@link holdsResults}, or with claims. */
-  get fillsMisses (): boolean {
-    return this.holdsResults || this.hasClaims || this.ring.hasClaims
+  /** Whether any member is known to make missing values that look like values that were set. */
+  get hasUnversionedMakers (): boolean {
+    return this.hasClaims || this.hasUnversionedResults || this.ring.hasUnversionedMakers
   }
 
   /** The ttl for a result that an earlier release has saved in a folder without one. */

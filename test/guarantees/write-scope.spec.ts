@@ -281,6 +281,29 @@ describe('a write scope', () => {
     })
   }
 
+  for (const maker of ['a loader with a version', 'a loader without one', 'a claim beside a loader'] as const) {
+    it(`keeps no row of ${maker} in place of what it has set, and asks only if it must`, async () => {
+      const own = await startCluster(['a', 'b'], { release: false })
+      const [kept, reloaded] = own.keys(2, 'b') as [string, string]
+      const version = maker === 'a loader without one' ? undefined : '1'
+      const { a, b } = await own.group({ load: table.select, version })
+      const inOtherRequest = AsyncLocalStorage.snapshot()
+      await own.member('a').write(() => table.transaction(async () => {
+        table.update(reloaded)
+        await a.setMany([[kept, 'set'], [reloaded, 'new']])
+        await b.remove(reloaded)
+        await inOtherRequest(async () => {
+          if (maker === 'a claim beside a loader') await (await b.claim(reloaded) as Claim<string>).set('old')
+          expect(await b.get(reloaded)).to.equal('old')
+        })
+        await sleep(1_000)
+      }))
+      // a look-up would wait for a blocked owner
+      expect(b.stats().serverGets).to.equal(maker === 'a loader with a version' ? 0 : 2)
+      for (const group of [a, b]) expect(await group.getMany([kept, reloaded])).to.deep.equal(['set', 'new'])
+    })
+  }
+
   it('repeats its removals before it resolves, even inside another write', async () => {
     const row = memoizeAll(cluster, table.select, ROW_TAGS)
     await cache.write(async () => {
