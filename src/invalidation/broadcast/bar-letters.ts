@@ -1,5 +1,5 @@
-// Sends BAR to a member's mailbox, when the member's event loop has not acknowledged it in time. BAR and LIFT then reach
-// the member twice, in either order.
+// Sends BAR to a member's mailbox, when the member's event loop has not acknowledged it in time. BAR and LIFT then
+// reach the member twice, in either order.
 
 import { hash32 } from '../../ring/hash-ring.ts'
 import { FIRST_BAR, LIFT, type BarRequest, type LiftRequest } from '../../rpc/messages/invalidation.ts'
