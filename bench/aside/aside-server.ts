@@ -123,7 +123,8 @@ async function run (length: number, blockFor: number): Promise<void> {
   // this blocks the event loop without taking a core from the others
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, blockFor)
   for (let due = start + gap(); due < start + length; due += gap()) {
-    if (due > now()) await sleep(due - now())
+    const left = due - now()
+    if (left > 0) await sleep(left)
     running.push(request(due))
   }
   await Promise.all(running)
