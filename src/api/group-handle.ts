@@ -183,7 +183,8 @@ export class GroupHandle<V> implements Group<V> {
       try {
         checkKeys(keys)
         const wait = waitOptions(options)
-        const all = Array.from(keys, key => withinLimit(key, group))
+        const all: string[] = []
+        for (const key of keys) all.push(withinLimit(key, group))
         if (group.isMemoized) {
           const gets = all.map(key => this.#get(key, options))
           return (yields === 'values' ? Promise.all(gets) : Promise.allSettled(gets)) as Promise<T[]>

@@ -164,7 +164,7 @@ export abstract class GroupState<V> {
       fence: peers.fence,
       keepsExpired: () => this.readsPrevious || this.ring.readsPrevious,
       onOutlived: (hash, until) => { if (!this.hasLoader) peers.evicted.add(name, hash, until, host.clock.now()) },
-      variantFor: (key, versions, canMake) => this.versions.variantFor(key, versions, canMake),
+      versions: this.versions,
       isUnusable: versions => this.versions.isUnusable(versions),
       onSource: dependency => {
         const id = sourceOf(dependency) as string
@@ -189,10 +189,11 @@ export abstract class GroupState<V> {
   abstract takeOver (key: string): Promise<'owned' | 'moving' | 'absent'>
 
   /** The dependencies that each value of a key has, whatever it was built from. */
-  ownDependencies (key: string): readonly string[] {
-    const keys = this.ring.memoized === undefined && !this.isMemoized ? [] : aliasesOf(plainKey(key))
-    if (isVariant(key)) keys.push(plainKey(key))
-    return keys.map(each => keyDependency(this.name, each))
+  ownDependencies (key: string): string[] {
+    const isCall = this.ring.memoized !== undefined || this.isMemoized
+    const dependencies = isCall ? aliasesOf(plainKey(key)).map(alias => keyDependency(this.name, alias)) : []
+    if (isVariant(key)) dependencies.push(keyDependency(this.name, plainKey(key)))
+    return dependencies
   }
 
   presumedSources (key: string, err?: unknown): readonly string[] {

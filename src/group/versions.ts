@@ -28,6 +28,10 @@ export function digestOfVersion (version: string | undefined): string {
 }
 
 export class Versions {
+  /** The dependency of the results that this process makes now. */
+  own: string | undefined = undefined
+  /** Every reader in this process may use a value that has this version and no other. */
+  alwaysUsable = ''
   /** A value has been refused, so there may be variants. */
   hasRefused = false
   /** This process makes results with closures or `wrap()`, so it announces its version as a loader does. */
@@ -39,22 +43,20 @@ export class Versions {
   readonly #openedAt: number
   /** Stands in the place of a version, and passes every check. */
   readonly #unversioned: string
-  #known: { version?: string | undefined, dependency?: string | undefined } = {}
 
   constructor (group: VersionedGroup) {
     this.#group = group
     this.#id = groupId(group.name)
     this.#openedAt = group.clock.now()
     this.#unversioned = versionDependency(group.name, '')
+    this.configure()
   }
 
-  /** The dependency of the results that this process makes now. */
-  get own (): string | undefined {
+  /** Call this when the settings have changed. */
+  configure (): void {
     const { name, settings: { version } } = this.#group
-    if (version !== this.#known.version) {
-      this.#known = { version, dependency: version === undefined ? undefined : versionDependency(name, version) }
-    }
-    return this.#known.dependency
+    this.own = version === undefined ? undefined : versionDependency(name, version)
+    this.alwaysUsable = this.own ?? this.#unversioned
   }
 
   /** As {@link own}, but a closure's result always has one, by which readers tell it from a value that was set. */
@@ -149,9 +151,13 @@ export class Versions {
    */
   variantFor (key: string, all: Tags, canMake: boolean): string | undefined {
     const tags = all instanceof PackedTags ? all.versions : all
+    const isUsable = tags.length === 0 || (tags.length === 1 && tags[0] === this.alwaysUsable)
+    return isUsable ? undefined : this.#checkEach(key, tags, canMake)
+  }
+
+  #checkEach (key: string, tags: readonly string[], canMake: boolean): string | undefined {
     const { own } = this
     const group = this.#group
-    if (tags.length === 0 || (tags.length === 1 && tags[0] === (own ?? this.#unversioned))) return undefined
     const runs = group.hasLoader || (canMake && group.ring.versions.length === 0)
     let wanted: string | undefined
     let hasOtherInner = false

@@ -12,7 +12,8 @@ const STRING_BYTES = HEAP_FACTOR * 32
 
 /** An index of lists of tags by number, in which each bundle is one list. */
 interface ListIndex {
-  add (id: number, tags: readonly string[]): void
+  prepare (tags: Bundle): { readonly cost: number }
+  add (id: number, tags: ReturnType<ListIndex['prepare']>): void
   delete (id: number): void
   has (id: number, tag: string): boolean
   slotsOf (tag: string): number[]
@@ -26,26 +27,25 @@ interface SharedBundle {
 }
 
 export class BundleIndex {
-  /** The cost of all bundles. */
-  bytes = 0
   readonly #index: ListIndex
-  readonly #costOf: (tags: readonly string[]) => number
   readonly #byBundle = new Map<Bundle, SharedBundle>()
   /** Ids begin at 1, as slots do. */
   readonly #byId: Array<SharedBundle | undefined> = [undefined]
   readonly #freeIds: number[] = []
   readonly #bySlot = heapColumn<readonly SharedBundle[]>()
 
-  /** @param costOf - the bytes that a list takes in the index */
-  constructor (index: ListIndex, costOf: (tags: readonly string[]) => number) {
+  constructor (index: ListIndex) {
     this.#index = index
-    this.#costOf = costOf
   }
 
-  /** The bytes that a bundle would add. */
-  costOfNew (bundle: Bundle): number {
-    if (this.#byBundle.has(bundle)) return 0
-    return bundle.reduce((cost, tag) => cost + STRING_BYTES + HEAP_FACTOR * tag.length, this.#costOf(bundle))
+  get isEmpty (): boolean {
+    return this.#byBundle.size === 0
+  }
+
+  /** The bytes that some bundles would add. */
+  costOfNew (bundles: readonly Bundle[]): number {
+    return bundles.filter(bundle => !this.#byBundle.has(bundle))
+      .reduce((cost, bundle) => cost + stringsCost(bundle) + this.#index.prepare(bundle).cost, 0)
   }
 
   bundlesOf (slot: number): Bundle[] | undefined {
@@ -61,31 +61,41 @@ export class BundleIndex {
     return this.#index.slotsOf(tag).flatMap(id => [...(this.#byId[id] as SharedBundle).slots])
   }
 
-  add (slot: number, bundles: readonly Bundle[]): void {
+  /** @returns the bytes that this adds */
+  add (slot: number, bundles: readonly Bundle[]): number {
     const all = bundles.map(bundle => this.#byBundle.getOrInsertComputed(bundle, () => this.#addBundle(bundle)))
-    for (const { slots } of all) slots.add(slot)
+    let added = 0
+    for (const { slots, cost } of all) if (slots.add(slot).size === 1) added += cost
     setIn(this.#bySlot, slot, all)
+    return added
   }
 
-  delete (slot: number): void {
+  /** @returns the bytes that this frees */
+  delete (slot: number): number {
     const all = this.#bySlot[slot]
-    if (all === undefined) return
+    if (all === undefined) return 0
     this.#bySlot[slot] = undefined
+    let freed = 0
     for (const { bundle, id, cost, slots } of all) {
       if (slots.delete(slot) && slots.size > 0) continue
       this.#byBundle.delete(bundle)
       this.#byId[id] = undefined
       this.#freeIds.push(id)
       this.#index.delete(id)
-      this.bytes -= cost
+      freed += cost
     }
+    return freed
   }
 
   #addBundle (bundle: Bundle): SharedBundle {
     const id = this.#freeIds.pop() ?? this.#byId.length
-    const shared = this.#byId[id] = { bundle, id, cost: this.costOfNew(bundle), slots: new Set() }
-    this.#index.add(id, bundle)
-    this.bytes += shared.cost
+    const tags = this.#index.prepare(bundle)
+    const shared = this.#byId[id] = { bundle, id, cost: stringsCost(bundle) + tags.cost, slots: new Set() }
+    this.#index.add(id, tags)
     return shared
   }
+}
+
+function stringsCost (bundle: Bundle): number {
+  return bundle.reduce((cost, tag) => cost + STRING_BYTES + HEAP_FACTOR * tag.length, 0)
 }

@@ -14,8 +14,7 @@ import { MAX_COPY_TTL } from '../util/time-windows.ts'
 import { OFFSET_MASK, allocatedBytes } from './arena.ts'
 import { ColumnGrower, FIRST_SLOTS } from './column-grower.ts'
 import { heapColumn, setIn } from './heap-column.ts'
-import { TagIndex, WIDE_LETTER, tagsCost } from './tag-index.ts'
-import type { Tags } from '../base/packed-tags.ts'
+import { TagIndex, WIDE_LETTER, type EntryTags } from './tag-index.ts'
 import type { DecodedValue } from './decoded-value.ts'
 import type { Lease } from './lease.ts'
 import type { NodeMemory } from './node-memory.ts'
@@ -77,8 +76,8 @@ export function readKey (bytes: Buffer, at: number, form: number): string {
  *
  *     allocation of key and value + ENTRY_BYTES + cost of the tags
  */
-export function entryCost (keyForm: number, length: number, tags: Tags): number {
-  return allocatedBytes((keyForm >>> 1) + length) + ENTRY_BYTES + tagsCost(tags)
+export function entryCost (keyForm: number, length: number, tags: Pick<EntryTags, 'cost'>): number {
+  return allocatedBytes((keyForm >>> 1) + length) + ENTRY_BYTES + tags.cost
 }
 
 /** Called when other members may serve copies of a value after its entry has gone, until the time `until`. */
@@ -266,7 +265,7 @@ export class EntryTable<V> {
     hash: number,
     keyForm: number,
     length: number,
-    tags: Tags,
+    tags: EntryTags,
     cost: number
   ): number {
     // first, because it throws if the process is out of memory
@@ -288,9 +287,7 @@ export class EntryTable<V> {
     this.isSent[slot] = 0
     this.chain(slot)
     this.move(slot, list, lease)
-    const { sharedBytes } = this.tags
-    if (tags.length > 0) this.tags.add(slot, tags)
-    this.countShared(sharedBytes)
+    this.countShared(this.tags.add(slot, tags))
     return slot
   }
 
@@ -330,9 +327,7 @@ export class EntryTable<V> {
 
   delete (slot: number): void {
     this.reportCopies(slot)
-    const { sharedBytes } = this.tags
-    this.tags.delete(slot)
-    this.countShared(sharedBytes)
+    this.countShared(-this.tags.delete(slot))
     if (this.ownersEnd[slot] !== undefined) this.ownersEnd[slot] = undefined
     if (this.longValue[slot] !== undefined) this.longValue[slot] = undefined
     this.dropDecoded(slot)
@@ -417,12 +412,8 @@ export class EntryTable<V> {
     return slot === list ? NONE : slot
   }
 
-  /**
-   * Counts the bundles of tags that have come or gone.
-   * @param before - {@link TagIndex.sharedBytes} before the change
-   */
-  private countShared (before: number): void {
-    const more = this.tags.sharedBytes - before
+  /** Counts the bytes of bundles of tags that have come or gone. */
+  private countShared (more: number): void {
     this.bytes += more
     this.node.bytes += more
   }

@@ -40,8 +40,11 @@ export interface GroupMemoryInit<V> extends MemorySettings<V>, EvictionInit {
   onTooLarge?: (bytes: number) => void
   /** See {@link TagIndex.onSource}. */
   onSource?: (dependency: string) => void
-  /** See {@link Versions.variantFor}. */
-  variantFor?: (key: string, versions: readonly string[], canMake: boolean) => string | undefined
+  /** See {@link Versions}. */
+  versions?: {
+    readonly alwaysUsable: string
+    variantFor (key: string, versions: readonly string[], canMake: boolean): string | undefined
+  }
   onOutlived?: OnOutlived
 }
 
@@ -67,7 +70,9 @@ export class GroupMemory<V> {
   /** The key of the last hit, which is a variant if the plain key has the value of another version. */
   hitKey = ''
   private readonly clock: Clock
-  private readonly variantFor: GroupMemoryInit<V>['variantFor']
+  private readonly versions: GroupMemoryInit<V>['versions']
+  /** The versions of nearly all results, which need no check. */
+  private ownVersions: readonly string[] | undefined = undefined
   private readonly fence: GroupMemoryInit<V>['fence']
   private readonly onOwned: GroupMemoryInit<V>['onOwned']
   private readonly onTooLarge: GroupMemoryInit<V>['onTooLarge']
@@ -88,7 +93,7 @@ export class GroupMemory<V> {
     this.onOwned = init.onOwned
     this.onTooLarge = init.onTooLarge
     this.node = init.node ?? new NodeMemory(Infinity, 0)
-    this.variantFor = init.variantFor
+    this.versions = init.versions
     this.table = new EntryTable(this.node, init.onOutlived)
     this.table.tags.onSource = init.onSource
     this.eviction = new Eviction(this.table, this.node, init)
@@ -101,6 +106,7 @@ export class GroupMemory<V> {
     this.sweep()
     if (this.settings.copies === 2 && settings.copies !== 2) this.clearList(REPLICA)
     this.settings = { ...settings }
+    this.ownVersions = this.versions && this.table.tags.sharedList([this.versions.alwaysUsable])
     const times = [settings.staleWhileRevalidate, settings.staleIfError]
     const { maxStale } = this.table
     this.table.maxStale = Math.max(...times.map(time => typeof time === 'number' ? time : Infinity))
@@ -152,7 +158,7 @@ export class GroupMemory<V> {
 
   private variantAt (slot: number, key: string, canMake: boolean): string | undefined {
     const versions = this.table.tags.versions[slot]
-    return versions && this.variantFor?.(key, versions, canMake)
+    return versions === this.ownVersions ? undefined : versions && this.versions?.variantFor(key, versions, canMake)
   }
 
   /** See {@link ValueDecoder.whyUnreadable}. */
@@ -215,9 +221,12 @@ export class GroupMemory<V> {
   }
 
   /** As {@link get}, for a value that is kept decoded. It does not count as a use. */
-  peekDecoded (key: string, now: number): V | typeof MISS {
+  peekDecoded (key: string, now: number, canMake: boolean): V | typeof MISS {
     const slot = this.find(key, now, 'servable')
-    const kept = slot === NONE ? undefined : this.table.decoded[slot]
+    if (slot === NONE) return MISS
+    const variant = this.variantAt(slot, key, canMake)
+    if (variant !== undefined) return this.peekDecoded(variant, now, canMake)
+    const kept = this.table.decoded[slot]
     return kept === undefined || kept.isDetached ? MISS : kept.read()
   }
 
@@ -359,7 +368,7 @@ export class GroupMemory<V> {
     key: string, content: Content, now: number, role: 'owned' | 'copy' | 'fallback', lease?: Lease, until = Infinity
   ): number {
     const table = this.table
-    const { bytes, tags, age = 0 } = content
+    const { bytes, age = 0 } = content
     const { hot, staleWhileRevalidate, staleIfError } = this.settings
     const list = role === 'owned' ? NEW : role === 'copy' ? COPY : FALLBACK
     const ownersTtl = this.ttlOf(content.ttl, age)
@@ -383,6 +392,7 @@ export class GroupMemory<V> {
     const isUseful =
       ttl > 0 || this.staleTime(staleWhileRevalidate, bytes) > 0 || this.staleTime(staleIfError, bytes) > 0
     const keyForm = keyFormOf(key)
+    const tags = table.tags.prepare(content.tags)
     const cost = entryCost(keyForm, bytes.length, tags)
     const needed = cost + table.tags.sharedCostOf(tags)
     let id = 0
@@ -431,8 +441,10 @@ export class GroupMemory<V> {
   }
 
   /** Stores one replica, as {@link append} does. */
-  putReplica (key: string, { bytes, ttl, tags }: Content, now: number, lease: ReplicaLease): void {
+  putReplica (key: string, content: Content, now: number, lease: ReplicaLease): void {
     const table = this.table
+    const { bytes, ttl } = content
+    const tags = table.tags.prepare(content.tags)
     const [hash, keyForm] = [hash32(key), keyFormOf(key)]
     const cost = entryCost(keyForm, bytes.length, tags)
     const victims = this.settings.copies === 2 ? 'replicas' : 'unneeded'
@@ -468,7 +480,7 @@ export class GroupMemory<V> {
     const result = { refused: [] as number[], stored: 0 }
     const record = new RecordReader(batch)
     for (let index = 0; record.next(); index++) {
-      const { hash, keyForm, length, tags, age } = record
+      const { hash, keyForm, length, age } = record
       if (accepts?.(hash, record) === false) {
         result.refused.push(index)
         continue
@@ -486,6 +498,7 @@ export class GroupMemory<V> {
         }
         this.eviction.delete(previous)
       }
+      const tags = table.tags.prepare(record.tags)
       const cost = entryCost(keyForm, length, tags)
       const needed = cost + table.tags.sharedCostOf(tags)
       if (needed > capacity || !this.makeRoom(hash, needed, victims)) continue

@@ -59,6 +59,9 @@ export class RecordReader {
   tags = NO_TAGS
   private readonly numbers: DataView
   private end = 0
+  /** Where the text of {@link tags} lies. Most records of a batch repeat it: their only tag is a version. */
+  private tagsAt = 0
+  private tagsEnd = 0
 
   constructor ({ buffer, byteOffset, length }: Uint8Array) {
     this.bytes = Buffer.from(buffer, byteOffset, length)
@@ -82,12 +85,25 @@ export class RecordReader {
     this.keyAt = at + HEAD_BYTES
     const tagsAt = this.keyAt + (this.keyForm >>> 1) + this.length
     const end = this.end = tagsAt + numbers.getUint32(at + TAGS_LENGTH, true)
-    const tags: unknown = end === tagsAt ? NO_TAGS : JSON.parse(bytes.toString('utf8', tagsAt, end))
-    const hasValidTags = Array.isArray(tags) && tags.every(tag => typeof tag === 'string')
-    if (end > bytes.length || !(this.ttl > -Infinity && this.age >= 0) || !hasValidTags) {
+    if (end > bytes.length || !(this.ttl > -Infinity && this.age >= 0) || !this.readTags(tagsAt, end)) {
       throw new RangeError(`the record at byte ${at} of a batch is malformed`)
     }
+    return true
+  }
+
+  /** @returns whether they are a list of strings */
+  private readTags (at: number, end: number): boolean {
+    const { bytes, tagsAt } = this
+    let same = 0
+    if (end - at === this.tagsEnd - tagsAt) {
+      while (at + same < end && bytes[at + same] === bytes[tagsAt + same]) same++
+      if (at + same === end) return true
+    }
+    const tags: unknown = at === end ? NO_TAGS : JSON.parse(bytes.toString('utf8', at, end))
+    if (!Array.isArray(tags) || !tags.every(tag => typeof tag === 'string')) return false
     this.tags = tags
+    this.tagsAt = at
+    this.tagsEnd = end
     return true
   }
 

@@ -39,30 +39,18 @@ const MAX_VERSION_LISTS = 1_024
 /** Odd and secret, so that tags with different hashes cannot be chosen to fall into one bucket. */
 const MULTIPLIER = Math.random() * 2 ** 32 | 1
 
-/** Bytes of process memory that the tags of an entry take, without the bundles that it shares. */
-export function tagsCost (all: Tags): number {
-  if (all instanceof PackedTags) {
-    const { text, hashes, versions } = all
-    return textCost(hashes.length, text.length - 1, WIDE_LETTER.test(text)) + versions.length * VERSION_BYTES
-  }
-  const { loose: tags, bundles } = splitTags(all)
-  let versions = 0
-  let characters = 0
-  let isWide = false
-  for (const tag of tags) {
-    if (kindOf(tag) === 'version') versions++
-    else {
-      // with its quotes and a comma
-      characters += tag.length + 3
-      isWide ||= WIDE_LETTER.test(tag)
-    }
-  }
-  return textCost(tags.length - versions, characters, isWide) + versions * VERSION_BYTES + bundles.length * MEMBER_BYTES
+/** The tags of a new entry, in the parts that the index keeps. */
+export interface EntryTags extends Pick<PackedTags, 'text' | 'hashes'> {
+  /** Undefined = there are none. */
+  readonly versions: readonly string[] | undefined
+  readonly bundles: readonly Bundle[]
+  /** The tags that may be dependencies on other values. */
+  readonly sources: readonly string[]
+  /** Bytes of process memory, without the bundles themselves. */
+  readonly cost: number
 }
 
-function textCost (tags: number, characters: number, isWide: boolean): number {
-  return tags === 0 ? 0 : tags * POSTING_BYTES + TEXT_BYTES + HEAP_FACTOR * (isWide ? 2 : 1) * characters
-}
+const UNTAGGED: EntryTags = { text: '', hashes: [], versions: undefined, bundles: [], sources: NO_TAGS, cost: 0 }
 
 export class TagIndex {
   /** The number of postings, without those of bundles. */
@@ -73,6 +61,8 @@ export class TagIndex {
   onSource: ((dependency: string) => void) | undefined = undefined
   readonly #texts = heapColumn<string>()
   readonly #versionLists = new Map<string, readonly string[]>()
+  /** The last entry that had only one tag, a version. Most results are like that. */
+  #lastResult = UNTAGGED
   #lastJson = { versions: NO_TAGS, json: '[]' }
   /** By slot: the entry's first posting. Postings are numbered from 1, and 0 = none. */
   #firsts = new Int32Array(0)
@@ -85,19 +75,33 @@ export class TagIndex {
   #bundles: BundleIndex | undefined = undefined
 
   get isEmpty (): boolean {
-    return this.size === 0 && this.sharedBytes === 0
+    return this.size === 0 && this.#bundles?.isEmpty !== false
   }
 
-  /** The cost of the bundles. */
-  get sharedBytes (): number {
-    return this.#bundles?.bytes ?? 0
+  /** Takes the tags of a new entry apart, for {@link add}. */
+  prepare (all: Tags): EntryTags {
+    if (all.length === 0) return UNTAGGED
+    const isPacked = all instanceof PackedTags
+    if (!isPacked && all.length === 1 && all[0] === this.#lastResult.versions?.[0]) return this.#lastResult
+    const split = isPacked ? undefined : splitTags(all)
+    const packed = split === undefined ? all as PackedTags : PackedTags.from(split.loose)
+    const { text, hashes, versions } = packed
+    const bundles = split?.bundles ?? UNTAGGED.bundles
+    const tags = {
+      text,
+      hashes,
+      versions: versions.length === 0 ? undefined : this.sharedList(versions),
+      bundles,
+      sources: hasDependency(text) ? packed.list : NO_TAGS,
+      cost: textCost(text, hashes.length) + versions.length * VERSION_BYTES + bundles.length * MEMBER_BYTES
+    }
+    if (all.length === 1 && versions.length === 1) this.#lastResult = tags
+    return tags
   }
 
-  /** What an entry with these tags would add to {@link sharedBytes}. */
-  sharedCostOf (tags: Tags): number {
-    let cost = 0
-    for (const bundle of bundlesAmong(tags)) cost += this.#bundleIndex().costOfNew(bundle)
-    return cost
+  /** The cost of the bundles that no entry has yet. */
+  sharedCostOf ({ bundles }: Pick<EntryTags, 'bundles'>): number {
+    return bundles.length === 0 ? 0 : this.#bundleIndex().costOfNew(bundles)
   }
 
   tagsOf (slot: number): readonly string[] {
@@ -166,13 +170,14 @@ export class TagIndex {
     return slots.reverse()
   }
 
-  add (slot: number, all: Tags): void {
-    const bundles = bundlesAmong(all)
-    if (bundles.length > 0) this.#bundleIndex().add(slot, bundles)
-    const tags = all instanceof PackedTags ? all : PackedTags.from(splitTags(all).loose)
-    const { text, hashes, versions } = tags
-    if (versions.length > 0) setIn(this.versions, slot, this.#shared(versions))
-    if (hashes.length === 0) return
+  /** @returns the cost of the bundles that no entry had before */
+  add (slot: number, tags: EntryTags): number {
+    if (tags.versions !== undefined) setIn(this.versions, slot, tags.versions)
+    if (tags.hashes.length > 0) this.#addLoose(slot, tags)
+    return tags.bundles.length === 0 ? 0 : this.#bundleIndex().add(slot, tags.bundles)
+  }
+
+  #addLoose (slot: number, { text, hashes, sources }: EntryTags): void {
     setIn(this.#texts, slot, text)
     if (slot >= this.#firsts.length) this.#firsts = grown(this.#firsts, 2 * slot)
     let sibling = 0
@@ -185,7 +190,7 @@ export class TagIndex {
     }
     this.#firsts[slot] = sibling
     this.size += hashes.length
-    if (hasDependency(text)) this.#reportSources(tags.list)
+    this.#reportSources(sources)
   }
 
   #reportSources (tags: readonly string[]): void {
@@ -198,10 +203,14 @@ export class TagIndex {
     }
   }
 
-  delete (slot: number): void {
-    this.#bundles?.delete(slot)
+  /** @returns the cost of the bundles that no entry has any more */
+  delete (slot: number): number {
     if (this.versions[slot] !== undefined) this.versions[slot] = undefined
-    if (this.#texts[slot] === undefined) return
+    if (this.#texts[slot] !== undefined) this.#deleteLoose(slot)
+    return this.#bundles?.delete(slot) ?? 0
+  }
+
+  #deleteLoose (slot: number): void {
     this.#texts[slot] = undefined
     const cells = this.#cells
     for (let at = this.#firsts[slot] as number; at !== 0; at = cells[at * WIDTH + SIBLING] as number) {
@@ -225,7 +234,7 @@ export class TagIndex {
   }
 
   #bundleIndex (): BundleIndex {
-    return (this.#bundles ??= new BundleIndex(Object.assign(new TagIndex(), { onSource: this.onSource }), tagsCost))
+    return (this.#bundles ??= new BundleIndex(Object.assign(new TagIndex(), { onSource: this.onSource })))
   }
 
   #resetPostings (): void {
@@ -235,7 +244,8 @@ export class TagIndex {
     this.#end = 1
   }
 
-  #shared (versions: readonly string[]): readonly string[] {
+  /** The list that entries with these versions have. */
+  sharedList (versions: readonly string[]): readonly string[] {
     const name = versions.length === 1 ? versions[0] as string : JSON.stringify(versions)
     const known = this.#versionLists.get(name)
     if (known !== undefined) return known
@@ -271,8 +281,9 @@ export class TagIndex {
   }
 }
 
-function bundlesAmong (tags: Tags): readonly Bundle[] {
-  return tags instanceof PackedTags ? [] : splitTags(tags).bundles
+function textCost (text: string, tags: number): number {
+  if (tags === 0) return 0
+  return tags * POSTING_BYTES + TEXT_BYTES + HEAP_FACTOR * (WIDE_LETTER.test(text) ? 2 : 1) * (text.length - 1)
 }
 
 function grown (numbers: Int32Array, length: number): Int32Array<ArrayBuffer> {

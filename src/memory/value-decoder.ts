@@ -37,6 +37,8 @@ export class ValueDecoder<V> {
   whyUnreadable = ''
   private readonly codec: Codec<V>
   private readonly given: Clone | undefined
+  /** See {@link onlyReads}. */
+  private readonly onlyReads: boolean
   private readonly eviction: Eviction<V>
   private readonly table: EntryTable<V>
   private readonly node: NodeMemory
@@ -44,7 +46,9 @@ export class ValueDecoder<V> {
   /** Drops the values that were decoded with other settings. */
   constructor (codec: Codec<V>, clone: Clone | undefined, eviction: Eviction<V>, node: NodeMemory) {
     this.codec = codec
-    this.given = clone
+    this.onlyReads = onlyReads(codec)
+    // `bytes()` and a store's codec are not among those
+    this.given = clone ?? (this.onlyReads || undefined)
     this.eviction = eviction
     this.table = eviction.table
     this.node = node
@@ -58,8 +62,8 @@ export class ValueDecoder<V> {
 
   /** Decodes a value that is not stored, for one caller. @throws what the codec throws */
   decode (bytes: Uint8Array): V | typeof MISS {
-    const { codec, clone } = this
-    if (clone === true) return this.tryDecode(onlyReads(codec) ? bytes : new Uint8Array(bytes))
+    const { clone } = this
+    if (clone === true) return this.tryDecode(this.onlyReads ? bytes : new Uint8Array(bytes))
     // bytes from another member are a Buffer. A decoder would return parts of it as Buffers, unlike on the member that
     // loaded the value
     const plain = Buffer.isBuffer(bytes) ? new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length) : bytes
@@ -95,11 +99,11 @@ export class ValueDecoder<V> {
 
   /** @param usedAt - {@link NodeMemory.time} of the use before this one */
   private decodeAndKeep (key: string, slot: number, usedAt: number): V | typeof MISS {
-    const { table, codec, clone } = this
+    const { table, clone } = this
     const view = table.view(slot)
     const id = table.idOf(slot)
     // any other codec may return views of the bytes
-    const bytes = onlyReads(codec) || (clone !== true && view.length > MAX_PACKED_BYTES) ? view : view.slice()
+    const bytes = this.onlyReads || (clone !== true && view.length > MAX_PACKED_BYTES) ? view : view.slice()
     table.dropDecoded(slot)
     let value
     try {

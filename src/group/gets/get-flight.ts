@@ -1,7 +1,7 @@
 // The flight of a get: what the callers of this node share while they wait for the value of a key.
 
 import { isTimeout } from '../../util/cancellation.ts'
-import { Flight } from '../flights.ts'
+import { Flight, type Flights } from '../flights.ts'
 import type { EarlierRemovals } from '../../invalidation/writes/open-writes.ts'
 import type { MakeOffer } from '../turns/offer.ts'
 
@@ -13,7 +13,7 @@ export type GetKind = 'plain' | 'make' | 'renew' | 'lock'
 
 export class GetFlight extends Flight<GetKind> {
   /** The flight's outcome counts in the group's statistics. */
-  isCounted = true
+  isCounted: boolean
   /** The flight's request has not left yet; see {@link GroupReader.fetchAfter}. */
   isHeldBack = false
   /** The flight has waited for a set of this process; see {@link GroupReader.waitsForSet}. */
@@ -28,6 +28,11 @@ export class GetFlight extends Flight<GetKind> {
   hedge: GetFlight | undefined = undefined
   /** The removals of this process that were in progress when the get was sent. */
   earlierRemovals: EarlierRemovals | undefined = undefined
+
+  constructor (table: Flights, key: string, kind: GetKind, isCounted: boolean) {
+    super(table, key, kind)
+    this.isCounted = isCounted
+  }
 
   override abort (reason: Error): void {
     this.request?.cancel(this, reason)

@@ -123,13 +123,13 @@ export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
    * Returns the flight that a missing key can join (single-flight), or else a new one.
    * @param started - gets the new flight, for {@link start}
    */
-  flightFor (key: string, kind: GetFlight['kind'], started: GetFlight[]): GetFlight {
+  flightFor (key: string, kind: GetFlight['kind'], isCounted: boolean, started: GetFlight[]): GetFlight {
     const { gets } = this.group
     const running = kind === 'lock' ? undefined : gets.joinable(key, kind)
     if (running?.isHeldBack === true) running.restart()
     // after the removal of a tag, only the owner knows whether its load is new enough
     if (running !== undefined && (running.isHeldBack || running.isUntouched)) return running
-    const flight = new GetFlight(gets, key, kind)
+    const flight = new GetFlight(gets, key, kind, isCounted)
     started.push(flight)
     if (running !== undefined) this.retries.fetchAfter(running, flight)
     return flight

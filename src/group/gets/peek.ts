@@ -16,16 +16,19 @@ export function peekOrMiss<V> (group: GroupState<V>, plain: string, canMake = fa
   const { memory } = group
   const now = group.clock.now()
   const unstored = group.unstoredValue(plain)
-  const key = unstored === undefined ? memory.resolve(plain, now, canMake) : plain
   const dependencies = currentDependencies()
   if (dependencies !== undefined) {
+    const key = unstored === undefined ? memory.resolve(plain, now, canMake) : plain
     const held = unstored ?? memory.describe(key, now, 'servable') ?? memory.describe(key, now, 'replica')
     noteRead(group.reads, dependencies, key, held === 'overtaken' ? undefined : held)
   }
-  if (unstored === 'overtaken') return MISS
-  if (unstored !== undefined) return decodeResult(group, key, unstored)
-  const value = memory.peekDecoded(key, now)
-  if (value !== MISS) return value
+  if (unstored !== undefined) return unstored === 'overtaken' ? MISS : decodeResult(group, plain, unstored)
+  const value = memory.peekDecoded(plain, now, canMake)
+  return value === MISS ? peekEncoded(group, memory.resolve(plain, now, canMake), now, canMake) : value
+}
+
+function peekEncoded<V> (group: GroupState<V>, key: string, now: number, canMake: boolean): V | typeof MISS {
+  const { memory } = group
   const entry = memory.peek(key, now, 'servable')
   if (entry !== undefined) return decodeResult(group, key, entry)
   // a replica counts while the owner cannot have finished a removal without this member

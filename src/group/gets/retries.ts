@@ -129,8 +129,7 @@ export class Retries<V> {
     const err = new PeerUnreachableError(read.attempt.member, 'it has stalled')
     this.failOver(read.attempt, read.flights.flatMap(flight => {
       if (flight?.isOver !== false || flight.isHedge || flight.hedge?.isOver === false) return []
-      const hedge = flight.hedge = new GetFlight(gets, flight.key, flight.kind)
-      hedge.isCounted = flight.isCounted
+      const hedge = flight.hedge = new GetFlight(gets, flight.key, flight.kind, flight.isCounted)
       hedge.isHedge = true
       hedge.offer = flight.offer
       hedge.earlierRemovals = flight.earlierRemovals

@@ -3,7 +3,7 @@
 
 import { isTimeout, type Abortable } from '../../util/cancellation.ts'
 import { MAX_WAITING_GETS } from '../../util/constants.ts'
-import { Flight, type FlightResult, type OnResult, type Wait, type Waiter } from '../flights.ts'
+import { Flight, type FlightResult, type Flights, type OnResult, type Wait, type Waiter } from '../flights.ts'
 import type { QueuedLoad } from './load-queue.ts'
 import type { Turn } from '../../rpc/turns.ts'
 import type { TurnOrder } from '../turns/turn-order.ts'
@@ -14,7 +14,7 @@ export class RunFlight<Kind extends string = 'run'> extends Flight<Kind> {
   /** The loader has been called in this process. */
   hasBegun = false
   /** {@link Clock.now} when it got its slot, or else when it started. */
-  since = 0
+  since: number
   /** The outcome is for the caller of its maker alone, and says nothing about the database. */
   isUnshared = false
   /** The turn in which it runs, if any. */
@@ -31,6 +31,11 @@ export class RunFlight<Kind extends string = 'run'> extends Flight<Kind> {
   private hasSignal = false
   /** The last caller has aborted, but the loader could not be told. */
   private isAbandoned = false
+
+  constructor (table: Flights, key: string, kind: Kind, since = 0) {
+    super(table, key, kind)
+    this.since = since
+  }
 
   override join (callback: Waiter, caller?: Abortable, index?: number): Wait {
     if (caller !== undefined) this.callers++
@@ -92,6 +97,10 @@ export class LoadFlight extends RunFlight<'load'> {
   stopWatching: (() => void) | undefined = undefined
   /** For each request that has joined the load, a function that moves it to another one; see overdue-loads.ts. */
   joiners: Set<() => void> | undefined = undefined
+
+  constructor (table: Flights, key: string, since: number) {
+    super(table, key, 'load', since)
+  }
 
   protected override onOver (): void {
     this.stopWatching?.()

@@ -48,9 +48,8 @@ export class LoadSteps<V> {
   /** Creates the flight of a load, without starting any work. */
   open (key: string, { isHedge, stalled }: LoadOrigin): LoadFlight {
     // failed and slow loads are remembered by their keys
-    const flight = new LoadFlight(this.group.loads, detached(key), 'load')
+    const flight = new LoadFlight(this.group.loads, detached(key), this.group.clock.now())
     flight.isHedge = isHedge === true || stalled !== undefined
-    flight.since = this.group.clock.now()
     this.noteOwner(flight)
     this.overdue.watch()
     return flight

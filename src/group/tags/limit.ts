@@ -48,7 +48,8 @@ interface LoadedValue {
 export function tagsOfLoaded<V> (
   group: GroupState<V>, { key, tags, version, deadline }: LoadedValue, read: Dependencies | undefined, keys: number
 ): readonly string[] | undefined {
-  const fixed = [...read?.isBrief === true ? [BRIEF_TAG] : [], ...group.ownDependencies(key)]
+  const fixed = group.ownDependencies(key)
+  if (read?.isBrief === true) fixed.unshift(BRIEF_TAG)
   if (version !== undefined) fixed.push(version)
   if (deadline !== undefined) fixed.push(deadline)
   if (tags.length === 0 && read?.inherited === undefined) return fixed

@@ -27,7 +27,7 @@ export class SizeBudget {
   /** @throws RangeError if the limit is exceeded */
   spend (bytes: number): void {
     this.bytes += bytes
-    if (this.isExceeded) throw new RangeError(`the value has more than ${this.limit} bytes`)
+    if (this.bytes > this.limit) throw new RangeError(`the value has more than ${this.limit} bytes`)
   }
 
   /** As {@link spend}, for bytes that will be counted later. Call it before work that takes time for each of them. */

@@ -21,11 +21,12 @@ export class FieldReader {
   }
 
   u8 (): number {
-    return this.frame.readUInt8(this.take(1))
+    return this.frame[this.take(1)] as number
   }
 
   u16 (): number {
-    return this.frame.readUInt16BE(this.take(2))
+    const at = this.take(2)
+    return (this.frame[at] as number) << 8 | this.frame[at + 1] as number
   }
 
   u32 (): number {
@@ -46,9 +47,10 @@ export class FieldReader {
   /** A text behind its length in 8 bits. */
   shortText (): string {
     const length = this.u8()
+    const { frame, position } = this
     const lastName = lastNames[length] as string
     let same = 0
-    while (same < length && this.frame[this.position + same] === lastName.charCodeAt(same)) same++
+    while (same < lastName.length && frame[position + same] === lastName.charCodeAt(same)) same++
     if (same === length) {
       this.position += length
       return lastName

@@ -115,7 +115,7 @@ export function ring (
 }
 
 export function cost (key: string, size: number): number {
-  return entryCost(keyFormOf(key), size, [])
+  return entryCost(keyFormOf(key), size, { cost: 0 })
 }
 
 export function hex (value: Pick<Content, 'bytes'> | undefined): string | undefined {
