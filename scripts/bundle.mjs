@@ -68,6 +68,7 @@ async function write (files, external, options, extension) {
       entryFileNames: `[name].${extension}`,
       chunkFileNames: `shared/[name]-[hash].${extension}`,
       codeSplitting: { groups: CHUNKS },
+      minify: false,
       minifyInternalExports: false,
       comments: { legal: false, jsdoc: false }
     }
