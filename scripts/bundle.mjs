@@ -11,11 +11,10 @@ import { build } from 'rolldown'
 const SINGLETONS = ['prom-client', '@opentelemetry/api', '@nestjs/common', '@nestjs/core']
 /** Modules that read files of the repository, or the text of functions. */
 const EVALUATED = /src.(?:integrations.http-server.page-files|util.version|rpc.mail.thread-source)\.[jt]s$/
-/** Each chunk has the modules that match, and all that those import, unless a chunk of higher priority has them. */
+/** All that the main entry imports is in one file, apart from what the command needs before it starts a member. */
 const CHUNKS = [
-  // the command needs no more for most of its work
-  { name: 'base', test: id => /^src\/(?:util|base|usage)\//.test(pathOf(id)), priority: 2 },
-  { name: 'core', test: id => pathOf(id) === 'src/index.ts', priority: 1 }
+  { debugName: 'common', name: chunkOf('common', 'src/index.ts', 'src/integrations/cli/main.ts'), priority: 1 },
+  { debugName: 'core', name: chunkOf('core', 'src/index.ts') }
 ]
 const BUILTIN = '\0builtin:'
 const COMMONJS_FOOTER = `// Plain properties instead of getters, so that a test can spy on them.
@@ -73,12 +72,16 @@ async function write (files, external, options, extension) {
       comments: { legal: false, jsdoc: false }
     }
   })
-  return output.flatMap(({ moduleIds }) => moduleIds.map(pathOf))
+  return output.flatMap(({ moduleIds }) => moduleIds).map(id => relative('.', id).replaceAll(sep, '/'))
 }
 
-/** A module's path in the repository. */
-function pathOf (id) {
-  return relative('.', id).replaceAll(sep, '/')
+/** Returns a function that gives a name to the modules which all of these entries import, directly or not. */
+function chunkOf (name, ...entries) {
+  return (id, graph) => {
+    const importers = new Set([id])
+    for (const each of importers) for (const importer of graph.getModuleInfo(each).importers) importers.add(importer)
+    return entries.every(entry => importers.has(resolve(entry))) ? name : null
+  }
 }
 
 /** Where an entry has its source. The paths of the entries are public, so they do not follow the folders of src/. */
