@@ -31,14 +31,17 @@ export function waitOptions (
   return { signal, timeout: timeout === undefined ? undefined : durationOption('timeout', timeout, 0, 0) }
 }
 
-/** Takes the ttl and tags of a value that is set from the options. Only the group's ttl is spread. */
+/**
+ * Takes the ttl and tags of a value that is set from the options. Only the group's ttl is spread.
+ * @param versions - see {@link Versions.ofClaims}
+ */
 export function valueOptions<V> (
-  group: CacheGroup<V>, key: string, options: ResultOptions
+  group: CacheGroup<V>, key: string, options: ResultOptions, versions: readonly string[] = []
 ): { ttl: number, tags: string[] } {
   const ttl = options.ttl === undefined ? jittered(group.defaultTtl(key), group.host.random()) : givenTtl(options.ttl)
   const tags = tagsOption('tags', options.tags)
   return options[RESULT]?.limit({ ttl, tags }) ??
-    { ttl, tags: limitedTags(group.name, tags, group.ownDependencies(key)) }
+    { ttl, tags: limitedTags(group.name, tags, group.ownDependencies(key).concat(versions)) }
 }
 
 export function checkKeys (keys: unknown): asserts keys is readonly unknown[] {

@@ -68,7 +68,8 @@ function claimOf<V> (
     set: async (value, options = {}) => {
       checkOptions(options, SET_OPTIONS)
       const bytes = encoder.encode(key, value)
-      const made = { bytes, ...valueOptions(group, key, options), format: encoder.formatOf(bytes) }
+      const { ttl, tags } = valueOptions(group, key, options, group.versions.ofClaims)
+      const made = { bytes, ttl, tags, format: encoder.formatOf(bytes) }
       noteWritten(reads, made.tags)
       group.versions.noteVariant(report.key ?? key, made.ttl)
       if (made.ttl < 0) release()

@@ -296,10 +296,9 @@ describe('a write scope', () => {
           if (maker === 'a claim beside a loader') await (await b.claim(reloaded) as Claim<string>).set('old')
           expect(await b.get(reloaded)).to.equal('old')
         })
-        await sleep(1_000)
       }))
-      // a look-up would wait for a blocked owner
-      expect(b.stats().serverGets).to.equal(maker === 'a loader with a version' ? 0 : 2)
+      // a look-up would wait for a blocked owner. The writer has not heard of the very first claim yet
+      expect(b.stats().serverGets).to.equal(maker === 'a loader without one' ? 2 : 0)
       for (const group of [a, b]) expect(await group.getMany([kept, reloaded])).to.deep.equal(['set', 'new'])
     })
   }
