@@ -2,7 +2,7 @@
 // not. A ping that the event loop leaves unanswered is therefore sent to the thread too, again and again.
 
 import { whenSettled, type Clock, type Timer } from '../../util/clock.ts'
-import { ANSWER_TIME, MAIL_DELAY, STALL_TIME } from '../../util/patience.ts'
+import { ANSWER_TIME, MAIL_DELAY, STALL_TIME, TICK } from '../../util/patience.ts'
 import { Line } from './line.ts'
 import type { Pingable } from '../liveness/stall-detector.ts'
 import type { MailboxStatus } from '../messages/mail.ts'
@@ -11,6 +11,8 @@ import type { LineSocket } from './thread.ts'
 
 /** Milliseconds between two pings of a thread. */
 const PING_INTERVAL = STALL_TIME / 2
+/** Milliseconds until the first ping, unless a write waits. On a busy machine, many answers take longer than a few. */
+const FIRST_PING = TICK / 2
 
 export class PeerMailbox {
   /** Undefined = the peer has no thread, or its thread has not reached this node. */
@@ -94,7 +96,7 @@ export class PeerMailbox {
   whenBlocked (work: Promise<unknown>, task: () => void): void {
     if (this.line === undefined) return
     if (this.isBlocked) return task()
-    this.#tasks.add(task)
+    this.#addTask(task)
     whenSettled(work, () => { this.#tasks.delete(task) })
   }
 
@@ -119,8 +121,12 @@ export class PeerMailbox {
     this.#writes.add(write)
     this.#writeTimer ??= this.#awake.setTimeout(this.#checkWrites, this.delay)
     if (this.isBlocked) task()
-    else this.#tasks.add(task)
+    else this.#addTask(task)
     return promise
+  }
+
+  #addTask (task: () => void): void {
+    if (this.#tasks.add(task).size === 1) this.onSilenceChange()
   }
 
   /** Pings a peer that answers nothing while a write is overdue. One timer serves all writes. */
@@ -138,7 +144,8 @@ export class PeerMailbox {
   onSilenceChange (): void {
     this.#awake.clearTimeout(this.#pingTimer)
     const isWatched = this.line !== undefined && this.#peer.silence.since < Infinity
-    this.#pingTimer = isWatched ? this.#awake.setTimeout(this.#pingThread, this.delay) : undefined
+    const delay = this.#tasks.size > 0 ? this.delay : Math.max(this.delay, FIRST_PING)
+    this.#pingTimer = isWatched ? this.#awake.setTimeout(this.#pingThread, delay) : undefined
   }
 
   readonly #pingThread = (): void => {
