@@ -100,7 +100,7 @@ class RunningCall<V> {
     if (this.usesRequest) {
       if (caller.isInLateCall) return this.finishLate()
       const { make } = maker
-      maker.make = (context, unshare) => this.makeWhileWaiting(make, context, unshare)
+      maker.make = this.makeWhileWaiting.bind(this, make)
     }
     const verifying = verifier && verifier.check(group, key, this.forRenewal())
     const getting = cached === MISS

@@ -9,7 +9,6 @@ import {
   BAR, CATCH_UP, STORE, SUBMIT, type BroadcastEnd, type Report, type Hop
 } from '../../src/rpc/messages/invalidation.ts'
 import { PROBE } from '../../src/rpc/messages/cluster.ts'
-import { Cancellation } from '../../src/util/cancellation.ts'
 import { plain } from './asking-end.ts'
 import { FakeClock } from './fake-clock.ts'
 import { fakeLog } from './fake-log.ts'
@@ -46,12 +45,10 @@ export type KeyHandler = (
 export function perKey (handle: KeyHandler): GetHandler {
   return request => {
     const { peer, group, keys, ask } = request
-    const callers = keys.map(() => new Cancellation())
-    request.onCancel = (index, reason) => { callers[index]?.abort(reason) }
     for (const [index, key] of keys.entries()) {
       const fail = (err: unknown): void => { request.fail(index, err) }
       try {
-        const value = handle(peer, group, key, ask, callers[index] as Cancellation)
+        const value = handle(peer, group, key, ask, request.callerOf(index))
         if (value instanceof Promise) value.then(later => { request.answer(index, later) }, fail)
         else request.answer(index, value)
       } catch (err) {

@@ -1,6 +1,5 @@
 // Answers the gets of other members: what is in memory at once, and the rest when it is loaded, in the same round trip.
 
-import { Cancellation } from '../../util/cancellation.ts'
 import { MAX_LOAD_WAIT, MAX_TIMEOUT } from '../../util/constants.ts'
 import { nextAttempt, withoutLoader, type GetAttempt } from './failover.ts'
 import { NOTHING, wasCached, type OnResult } from '../flights.ts'
@@ -43,19 +42,16 @@ export class GetServer<V> {
       const refreshes = mode === undefined || (mode !== 'cached' && group.ring.memoized === undefined)
       group.counts.serverGets += keys.length
       if (mode !== undefined && mode !== 'cached') group.transfer.postponeFills(now)
-      let callers: Cancellation[] | undefined
       for (let i = 0; i < keys.length; i++) {
         const hit = memory.serve(keys[i] as string, now, request, i, group.encoder.format, want)
         if (hit === 'stale' && refreshes) this.loads.refresh(keys[i] as string)
-        else if (hit === undefined && request.isOpen(i)) {
-          this.missing(request, i, get, (callers ??= callersOf(request))[i] = new Cancellation(), now)
-        }
+        else if (hit === undefined && request.isOpen(i)) this.missing(request, i, get, now)
       }
     } else if (ask === 'load' || ask === 'reload') {
-      const callers = callersOf(request)
       for (const [i, key] of keys.entries()) {
         if (!request.isOpen(i)) continue
-        const run = callers[i] = new RunFlight(group.loads, key, 'run')
+        const run = new RunFlight(group.loads, key, 'run')
+        request.callerOf(i, run)
         run.join((result, err) => {
           if (result === undefined) request.fail(i, err)
           // `mayKeep` distinguishes a group's ttl of 0, whose values serve as stale ones, from a loader's
@@ -70,9 +66,7 @@ export class GetServer<V> {
     } else return group.transfer.serve(request, now)
   }
 
-  private missing (
-    request: ServedGet, index: number, { route, mode }: GetAsk, caller: Cancellation, now: number
-  ): void {
+  private missing (request: ServedGet, index: number, { route, mode }: GetAsk, now: number): void {
     const group = this.group
     const key = request.keys[index] as string
     const refusal = group.budget.refusal(true)
@@ -97,6 +91,7 @@ export class GetServer<V> {
       }
     }
     const onTurn = mode === undefined || mode === 'cached' ? undefined : this.grant.bind(this, request, index, mode)
+    const caller = request.callerOf(index)
     const load = { key, caller, done, mode, onTurn, asker: request.peer, isHedge: route === 'hedged' }
     const owner = this.ownerToAsk(key, request.peer)
     if (owner === undefined || route !== 'get') {
@@ -185,11 +180,4 @@ export class GetServer<V> {
   ): Value {
     return { bytes, ttl, tags, format, mayKeep, isPopular, loadTime: undefined, age: undefined }
   }
-}
-
-/** A list for the callers of a request's open keys, by index. Each aborts when the asker cancels its key. */
-function callersOf (request: ServedGet): Cancellation[] {
-  const callers = new Array<Cancellation>(request.keys.length)
-  request.onCancel = (index, reason) => { callers[index]?.abort(reason) }
-  return callers
 }

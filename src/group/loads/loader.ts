@@ -109,7 +109,7 @@ export class Loader<V> {
         if (entry === undefined || listOf(entry.tags).some(endsWithSources)) return make(context)
         if (group.versions.variantFor(key, entry.tags, true) !== undefined) return make(context)
         let decoded: V | typeof MISS | undefined
-        run.findExpired = () => {
+        const findExpired = (): LoadContext<V>['previous'] => {
           const value = decoded ??= decodeResult(group, key, entry)
           if (value === MISS) return undefined
           return {
@@ -120,6 +120,7 @@ export class Loader<V> {
             }
           }
         }
+        run.findExpired = findExpired
         return make(context)
       },
       collect: (run, value) => { run.rowOf(plainKey(key)).value = value }

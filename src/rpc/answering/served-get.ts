@@ -5,6 +5,7 @@ import { PackedTags } from '../../base/packed-tags.ts'
 import { writeFrame } from '../messages/message.ts'
 import { TURN } from '../messages/read.ts'
 import { FrameType, Status, type Failure } from '../wire/frames.ts'
+import { Cancellation } from '../../util/cancellation.ts'
 import { UNSET_TTL } from '../../util/constants.ts'
 import { toFailure } from '../wire/remote-failure.ts'
 import type { StreamTurns } from '../turns.ts'
@@ -43,11 +44,11 @@ export class ServedGet {
   open: number
   /** Set by the handler: the answers include the ages of their values, also of those that never expire. */
   sendsAge = false
-  /** To be set by a handler that leaves keys open. Called for each key that the peer does not want any more. */
-  onCancel: ((index: number, reason: Error) => void) | undefined = undefined
   readonly stream: ReplyStream
   private readonly carrier: Carrier | undefined
   private readonly openKeys: boolean[] = []
+  /** By index, until the last key is answered; see {@link callerOf}. */
+  private callers: Cancellation[] | undefined = undefined
   /** What the keys count in the peer's quota, until the last one is answered. */
   private bytes = 0
   /** The request has outlasted its turn, at whose end the stream would have been flushed. */
@@ -77,6 +78,15 @@ export class ServedGet {
   /** Whether a key still waits for its answer. */
   isOpen (index: number): boolean {
     return this.openKeys[index] === true
+  }
+
+  /**
+   * Call this for a key that stays open.
+   * @returns `caller`, which aborts if the peer does not want the key any more
+   */
+  callerOf (index: number, caller = new Cancellation()): Cancellation {
+    this.callers ??= new Array<Cancellation>(this.keys.length)
+    return (this.callers[index] = caller)
   }
 
   /**
@@ -147,8 +157,9 @@ export class ServedGet {
   /** Fails a key that nobody waits for, and notifies the handler. */
   cancel (index: number, reason: Error): void {
     if (this.openKeys[index] !== true) return
+    const caller = this.callers?.[index]
     this.fail(index, reason, { status: Status.cancelled, message: reason.message })
-    this.onCancel?.(index, reason)
+    caller?.abort(reason)
   }
 
   private run (handle: GetHandler): void {
@@ -167,6 +178,8 @@ export class ServedGet {
     if (this.isDeferred && quotas.requests.open === 0) outbox.flushAfterTick()
     else if (this.isDeferred) outbox.flushAfterRound()
     if (--this.open > 0) return
+    // V8 may keep a deleted entry of `gets` until the next full collection, and with it all loads of the request
+    this.callers = undefined
     quotas.requests.release(0, this.bytes)
     if (this.isDeferred) gets.delete(this.id)
     if (this.firstFailure === undefined) this.traced?.resolve()
