@@ -40,7 +40,7 @@ export async function bundle ({ bin, exports }) {
 }
 
 async function write (files, external, options, extension) {
-  const names = files.filter(file => file !== undefined).map(file => posix.relative('dist', file).replace(/\.c?js$/, ''))
+  const names = files.flatMap(file => file === undefined ? [] : posix.relative('dist', file).replace(/\.c?js$/, ''))
   const withoutWebAssembly = resolve('src/transport/without-webassembly.ts')
   const { output } = await build({
     input: Object.fromEntries(names.map(name => [name, `${sourceOf(name)}.ts`])),
