@@ -34,7 +34,8 @@ export async function bundle ({ bin, exports }) {
   const inModules = await write(modules, ['@libp2p/interface', ...SINGLETONS], { format: 'esm' }, 'js')
   // For loaders that cannot require an ES module, such as Jest's. Node.js and bundlers take the ES modules, by the
   // conditions `module-sync` and `module`, so that a process has one copy.
-  const commonJs = { format: 'cjs', dynamicImportInCjs: false, footer: ({ isEntry }) => isEntry ? COMMONJS_FOOTER : '' }
+  const footer = ({ isEntry }) => isEntry ? COMMONJS_FOOTER : ''
+  const commonJs = { format: 'cjs', strict: true, dynamicImportInCjs: false, footer }
   const inCommonJs = await write(entries.map(entry => entry.require), SINGLETONS, commonJs, 'cjs')
   return [...inModules, ...inCommonJs]
 }
