@@ -27,6 +27,7 @@ export class PeerMailbox {
   #confirmedAt = -Infinity
   #neededAt = -Infinity
   #pingTimer: Timer | undefined = undefined
+  #pingDueAt = Infinity
   #writeTimer: Timer | undefined = undefined
 
   constructor (peer: Pingable, awake: Clock) {
@@ -126,7 +127,7 @@ export class PeerMailbox {
   }
 
   #addTask (task: () => void): void {
-    if (this.#tasks.add(task).size === 1) this.onSilenceChange()
+    if (this.#tasks.add(task).size === 1) this.#pingWithin(this.delay)
   }
 
   /** Pings a peer that answers nothing while a write is overdue. One timer serves all writes. */
@@ -143,14 +144,24 @@ export class PeerMailbox {
   /** Call this when a silence of the peer begins or ends. */
   onSilenceChange (): void {
     this.#awake.clearTimeout(this.#pingTimer)
-    const isWatched = this.line !== undefined && this.#peer.silence.since < Infinity
-    const delay = this.#tasks.size > 0 ? this.delay : Math.max(this.delay, FIRST_PING)
-    this.#pingTimer = isWatched ? this.#awake.setTimeout(this.#pingThread, delay) : undefined
+    this.#pingDueAt = Infinity
+    this.#pingWithin(this.#tasks.size > 0 ? this.delay : Math.max(this.delay, FIRST_PING))
+  }
+
+  /** Does nothing unless the peer is silent. */
+  #pingWithin (ms: number): void {
+    if (this.line === undefined || this.#peer.silence.since === Infinity) return
+    const dueAt = this.#awake.now() + ms
+    if (dueAt >= this.#pingDueAt) return
+    this.#awake.clearTimeout(this.#pingTimer)
+    this.#pingDueAt = dueAt
+    this.#pingTimer = this.#awake.setTimeout(this.#pingThread, ms)
   }
 
   readonly #pingThread = (): void => {
     const sentAt = this.#awake.now()
-    this.#pingTimer = this.#awake.setTimeout(this.#pingThread, PING_INTERVAL)
+    this.#pingDueAt = Infinity
+    this.#pingWithin(PING_INTERVAL)
     this.line?.sendPing(() => { this.#onReceipt(sentAt) })
   }
 
