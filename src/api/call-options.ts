@@ -31,17 +31,14 @@ export function waitOptions (
   return { signal, timeout: timeout === undefined ? undefined : durationOption('timeout', timeout, 0, 0) }
 }
 
-/**
- * Takes the ttl and tags of a value that is set from the options. Only the group's ttl is spread.
- * @param versions - see {@link Versions.ofClaims}
- */
+/** Takes the ttl and tags of a value that is set from the options. Only the group's ttl is spread. */
 export function valueOptions<V> (
-  group: CacheGroup<V>, key: string, options: ResultOptions, versions: readonly string[] = []
+  group: CacheGroup<V>, key: string, options: ResultOptions
 ): { ttl: number, tags: string[] } {
   const ttl = options.ttl === undefined ? jittered(group.defaultTtl(key), group.host.random()) : givenTtl(options.ttl)
   const tags = tagsOption('tags', options.tags)
   return options[RESULT]?.limit({ ttl, tags }) ??
-    { ttl, tags: limitedTags(group.name, tags, group.ownDependencies(key).concat(versions)) }
+    { ttl, tags: limitedTags(group.name, tags, group.ownDependencies(key)) }
 }
 
 export function checkKeys (keys: unknown): asserts keys is readonly unknown[] {

@@ -6,6 +6,8 @@ import { currentDependencies, noteWritten } from '../group/tags/dependencies.ts'
 import { untilAborted } from '../util/abort-signal.ts'
 import { MISS } from '../memory/group-memory.ts'
 import { MakerCaller } from '../util/caller.ts'
+import { MAX_TAGS } from '../util/constants.ts'
+import { CLAIMED } from '../base/dependencies.ts'
 import { storedKey } from '../base/long-keys.ts'
 import { SET_OPTIONS, checkOptions, valueOptions, waitOptions } from './call-options.ts'
 import type { CacheGroup } from '../group/cache-group.ts'
@@ -68,8 +70,9 @@ function claimOf<V> (
     set: async (value, options = {}) => {
       checkOptions(options, SET_OPTIONS)
       const bytes = encoder.encode(key, value)
-      const { ttl, tags } = valueOptions(group, key, options, group.versions.ofClaims)
-      const made = { bytes, ttl, tags, format: encoder.formatOf(bytes) }
+      const made = { bytes, ...valueOptions(group, key, options), format: encoder.formatOf(bytes) }
+      // a `cache.write` then removes it with the results, even before the writer has heard that the group has claims
+      if (group.holdsResults && made.tags.length < MAX_TAGS) made.tags = [...made.tags, CLAIMED]
       noteWritten(reads, made.tags)
       group.versions.noteVariant(report.key ?? key, made.ttl)
       if (made.ttl < 0) release()

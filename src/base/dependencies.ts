@@ -8,6 +8,7 @@
 //   family    DEL f family         from values with more tags of this family than fit
 //   version   DEL v group version  by this version of the group's code
 //   deadline  DEL e ms             from a value that was set, and expires so long after this one
+//   claim     DEL c                the value was stored by a claim, and not by a set. It is not inherited
 //   separator DEL |                what follows was inherited from one value; see tag-bundles.ts
 //
 // Groups, keys and families are hashes of a fixed length, so a dependency is short and reveals no key.
@@ -18,7 +19,8 @@ import { dropOldest } from '../util/limits.ts'
 /** The first character of all dependencies, and of no tag of the application. */
 const MARK = '\x7f'
 const MARK_CODE = MARK.charCodeAt(0)
-export type DependencyKind = 'key' | 'any key' | 'group' | 'family' | 'version' | 'deadline' | 'separator'
+export type DependencyKind = 'key' | 'any key' | 'group' | 'family' | 'version' | 'deadline' | 'claim' | 'separator'
+export const CLAIMED = `${MARK}c`
 export const SEPARATOR = `${MARK}|`
 
 /** Where the group's id ends in a dependency. */
@@ -122,6 +124,7 @@ export function kindOf (tag: string): DependencyKind | undefined {
     case 'f': return 'family'
     case 'v': return 'version'
     case 'e': return 'deadline'
+    case 'c': return 'claim'
     case '|': return 'separator'
     default: return undefined
   }

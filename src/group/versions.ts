@@ -64,14 +64,6 @@ export class Versions {
     return this.own ?? (this.#group.hasLoader ? undefined : this.#unversioned)
   }
 
-  /**
-   * The version of what a claim stores. Beside results it has one that passes every check, so that a `cache.write`
-   * removes it with them, even before the writer has heard that the group has claims.
-   */
-  get ofClaims (): string[] {
-    return this.#group.holdsResults ? [this.#unversioned] : []
-  }
-
   /** This process would refuse its own result for the version of a function that it has only read by key. */
   inherits (dependency: string): boolean {
     return dependency === this.#ownOf(sourceOf(dependency) as string)

@@ -7,7 +7,7 @@
 
 import { hash32 } from '../ring/hash-ring.ts'
 import { MAX_PACKED_BYTES, MAX_FALLBACKS, UNSET_TTL } from '../util/constants.ts'
-import { groupDependency, groupId } from '../base/dependencies.ts'
+import { CLAIMED, groupDependency, groupId } from '../base/dependencies.ts'
 import { coveredTags, isExpiry, removedSources, sparedBy, type Invalidation, type Removal } from '../base/removal.ts'
 import { FALLBACK_TTL } from '../util/time-windows.ts'
 import { formatOfValue } from './codec/index.ts'
@@ -606,11 +606,11 @@ export class GroupMemory<V> {
     }
   }
 
-  /** @param spared - keys whose values stay if they were set. A result has a version instead */
+  /** @param spared - keys whose values stay if they were set */
   private drop (slot: number, onlyCopies: boolean, cause: Cause, spared?: ReadonlySet<string>): void {
     const table = this.table
     if (table.list[slot] === NONE || (onlyCopies && table.list[slot] !== COPY)) return
-    if (spared?.has(table.keyOf(slot)) === true && table.tags.versions[slot] === undefined) return
+    if (spared?.has(table.keyOf(slot)) === true && this.wasSet(slot)) return
     this.eviction.noteEnd(slot, cause)
     if (cause.reason === 'expired' && table.lease[slot] === undefined) {
       this.setFreshUntil(slot, Math.min(table.freshUntil[slot] as number, this.clock.now()))
@@ -619,6 +619,12 @@ export class GroupMemory<V> {
       table.popularUntil[slot] = 0
       this.eviction.delete(slot)
     }
+  }
+
+  /** A result has a version, and the value of a claim is marked. */
+  private wasSet (slot: number): boolean {
+    const { tags } = this.table
+    return tags.versions[slot] === undefined && !tags.has(slot, CLAIMED)
   }
 
   /** Drops a key's entries in this member alone. */

@@ -303,6 +303,16 @@ describe('a write scope', () => {
     })
   }
 
+  it('lets no result outlive what a claim has stored beside a loader', async () => {
+    const { a: rows } = await cluster.group({ load: table.select, version: '1' })
+    const pages = cache.group('pages', { load: id => rows.get(id), ttl: '1h' })
+    await (await rows.claim('1') as Claim<string>).set('claimed', { ttl: 2_000 })
+    await sleep(1_500)
+    expect(await pages.get('1')).to.equal('claimed')
+    await sleep(600)
+    expect(await pages.get('1')).to.equal('old')
+  })
+
   it('repeats its removals before it resolves, even inside another write', async () => {
     const row = memoizeAll(cluster, table.select, ROW_TAGS)
     await cache.write(async () => {
