@@ -63,3 +63,19 @@ describe('a previous owner that stops', () => {
     expect(await timeOfGet(story)).to.be.below(MOMENT)
   })
 })
+
+describe("a member that is asked for a value in its owner's place", () => {
+  it('does not answer with a local copy, which may be older than a removal that it has heard of', async () => {
+    const cluster = new CalmCluster(1, {})
+    const [owner, holder, asker] = cluster.nodes
+    cluster.start(owner, holder, asker)
+    await cluster.run(SETTLED)
+    const key = KEYS.find(key => asker.core.view.owner(key) === owner.id) as string
+    await cluster.done(holder.group.get(key))
+    expect(holder.cacheGroup.memory.roleOf(key)).to.equal('copy')
+    const askAt = ({ id }: SimNode): Promise<unknown> =>
+      cluster.done(asker.core.network.peer(id).fetch(asker.group.name, key, 'second'))
+    expect(await askAt(owner)).to.not.equal(undefined)
+    expect(await askAt(holder)).to.equal(undefined)
+  })
+})

@@ -17,7 +17,7 @@ import type { Lease } from '../../memory/lease.ts'
  * - 'load': the result of that member's loader, usually for an owner that has no loader; see
  *   group/turns/remote-loaders.ts.
  *   'reload': the same, if the owner has a stale value.
- * - 'second': the value if it is in memory and may be served, even from a replica. Never loads.
+ * - 'second': the value if it is in memory and may be served, even from a replica, but from no local copy. Never loads.
  */
 export type Ask = GetRoute | `${GetMode} ${GetRoute}` | 'moved' | 'look' | 'stale' | 'load' | 'reload' | 'second'
 
