@@ -73,9 +73,9 @@ describe("a member that is asked for a value in its owner's place", () => {
     const key = KEYS.find(key => asker.core.view.owner(key) === owner.id) as string
     await cluster.done(holder.group.get(key))
     expect(holder.cacheGroup.memory.roleOf(key)).to.equal('copy')
-    const askAt = ({ id }: SimNode): Promise<unknown> =>
-      cluster.done(asker.core.network.peer(id).fetch(asker.group.name, key, 'second'))
-    expect(await askAt(owner)).to.not.equal(undefined)
-    expect(await askAt(holder)).to.equal(undefined)
+    const answers = async ({ id }: SimNode): Promise<boolean> =>
+      await cluster.done(asker.core.network.peer(id).fetch(asker.group.name, key, 'second')) !== undefined
+    expect(await answers(owner)).to.equal(true)
+    expect(await answers(holder)).to.equal(false)
   })
 })
