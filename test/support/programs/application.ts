@@ -114,6 +114,11 @@ export class Application {
     return this.#read({ ...this.#rowCall(id), isDetached: true }, get)
   }
 
+  /** Reads a row by a claim, although the group has a loader. */
+  claim (id: Id): Promise<Value> {
+    return this.#read(this.#rowCall(id), () => this.#claimRow(id))
+  }
+
   page (name: PageName): Promise<Value> {
     return this.#read(this.#pageCall(name), async () => {
       const memoized = this.memoized(name)
@@ -175,12 +180,16 @@ export class Application {
     this.#hasClosure = kind.startsWith('getOrSet')
     if (kind === 'getOrSet') return rows.getOrSet(key, () => this.#query(id), { tags })
     if (kind === 'getOrSet, detached') return rows.getOrSet(key, () => this.#query(id), { tags, context: 'none' })
-    if (kind !== 'claim') return this.#memoizedRow?.(id) ?? rows.get(key)
-    const claim = await rows.claim(key)
+    return kind === 'claim' ? this.#claimRow(id) : this.#memoizedRow?.(id) ?? rows.get(key)
+  }
+
+  async #claimRow (id: Id): Promise<Result> {
+    const claim = await this.rows.claim(this.key(id))
     if ('value' in claim) return claim.value
     try {
-      const result = await this.#query(id)
-      await claim.set(result, { tags })
+      // the value of a claim belongs to no release
+      const result = await this.#query(id, { ...this.#rowCall(id), release: undefined })
+      await claim.set(result, { tags: this.tagsOf(id) })
       return result
     } finally {
       claim.release()
@@ -194,7 +203,8 @@ export class Application {
     names: string[], work: (writes: Write[]) => Promise<unknown>, fields: Partial<Write> = {}
   ): Promise<void> {
     const writes = names.map(name => this.history.beginWrite({ name, process: this, ...fields }))
-    if (fields.isOptional !== true) transactions.getStore()?.writes.push(...writes)
+    const isRepeated = fields.isOptional !== true || names.includes(ANY_TAG)
+    if (isRepeated) transactions.getStore()?.writes.push(...writes)
     await work(writes)
     if (!this.hasEnded) for (const write of writes) this.history.endWrite(write)
   }
@@ -246,8 +256,8 @@ export class Application {
     }
   }
 
-  #query (id: Id): Promise<Result> {
-    return this.#run(this.#rowCall(id), value => { value.hasFailed = this.deleted.has(String(id)) })
+  #query (id: Id, call = this.#rowCall(id)): Promise<Result> {
+    return this.#run(call, value => { value.hasFailed = this.deleted.has(String(id)) })
   }
 
   #definePage (name: PageName, { KeyvGroupcache, wrap }: Build['keyvAdapter']): void {

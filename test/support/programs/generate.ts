@@ -20,6 +20,7 @@ const ARRANGEMENTS: Array<(first: StepName, second: StepName) => Line[]> = [
   (first, second) => [['a', 'begin'], ['a', first], ['a', second], ['a', 'commit']],
   (first, second) => [['a', 'begin'], ['a', first], ['a', second], ['a', 'rollback']],
   (first, second) => [['a', 'begin'], ['a', first], ['a2', second], ['a', 'commit']],
+  (first, second) => [['a', 'begin'], ['a', first], ['b', 'remove(7)'], ['b', second], ['a', 'commit']],
   (first, second) => [['a', first], ['newcomer', second]],
   (first, second) => [['a', first], ['script', second]]
 ]
@@ -34,7 +35,8 @@ export function * shortPrograms (): Generator<Program> {
         for (const arrange of ARRANGEMENTS) {
           for (const before of [[], WARM_UP]) {
             const lines = [...before, ...arrange(first, second)]
-            yield { setup: { ...setup, isEndless: seed % 3 === 0 }, members: 1, lines, seed: seed++ }
+            const members = lines.some(([actor]) => actor === 'b') ? 2 : 1
+            yield { setup: { ...setup, isEndless: seed % 3 === 0 }, members, lines, seed: seed++ }
           }
         }
       }

@@ -97,6 +97,7 @@ export const STEPS = {
   "row('7')": read(app => app.row('7'), hasSpellings),
   'row(8)': read(app => app.row(8)),
   'get(7)': read(app => app.get(7), hasNoLoader),
+  'claim(7)': read(app => app.claim(7), hasLoader),
   'getMany(7, 8)': read(app => {
     const rows = Promise.resolve().then(() => app.rows.getManySettled([app.key(7), app.key(8)]))
     return Promise.all([7, 8].map((id, i) => app.get(id, async () => {
