@@ -5,6 +5,7 @@
 import { hash32 } from '../../../src/ring/hash-ring.ts'
 import { LEASE } from '../../../src/util/time-windows.ts'
 import { brokenInvariants } from '../state-invariants.ts'
+import type { Announced } from '../../../src/base/removal.ts'
 import type { BroadcastEnd, Submission } from '../../../src/rpc/messages/invalidation.ts'
 import type { SimNode } from './sim-node.ts'
 
@@ -40,6 +41,24 @@ export function assertInvariants (node: SimNode, all: readonly SimNode[], fail: 
       }
     })
     return outcome
+  }
+}
+
+/** Asserts that no broadcast carries a ticket twice, because removals would then multiply with each takeover. */
+export function assertDistinctTickets (node: SimNode, fail: (what: string) => void): void {
+  const { bars, broadcaster } = node.core.coherence
+  /** Parts of other members' logs, which may have a ticket twice. They are barred before they are broadcast. */
+  const passedOn = new WeakSet<readonly Announced[]>()
+  const passOn = broadcaster.passOn.bind(broadcaster)
+  broadcaster.passOn = (removals, options) => {
+    passedOn.add(removals)
+    return passOn(removals, options)
+  }
+  const raise = bars.raise.bind(bars)
+  bars.raise = removals => {
+    const isRepeated = new Set(removals.map(({ ticket }) => ticket)).size < removals.length
+    if (isRepeated && !passedOn.has(removals)) fail(`${node.name} has a broadcast that carries a ticket twice`)
+    return raise(removals)
   }
 }
 

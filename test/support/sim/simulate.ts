@@ -2,7 +2,7 @@
 
 import { ageOfOwned } from '../../../src/group/gets/locate.ts'
 import { Checker } from './checker.ts'
-import { assertInvariants } from './invariants.ts'
+import { assertDistinctTickets, assertInvariants } from './invariants.ts'
 import { reachesAll } from './coverage.ts'
 import { Faults } from './faults.ts'
 import { FillsRun } from './fills.ts'
@@ -325,6 +325,7 @@ class Run {
     this.#nodes.push(node)
     this.#checker.starts(node)
     assertInvariants(node, this.#nodes, what => { this.#checker.fail(what) })
+    assertDistinctTickets(node, what => { this.#checker.fail(what) })
     // as DNS would, a client's seeds name the owners that start later
     node.start(this.#isClient(index) ? IDS.filter((_, i) => !this.#isClient(i)) : IDS.slice(0, this.#started))
     return node
