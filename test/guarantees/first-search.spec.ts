@@ -160,6 +160,17 @@ describe('a write during the first search', () => {
     expect(await sessions.script.get('a')).to.equal('in')
   })
 
+  it('does not serve an overdue set once a busy member has replaced it', async () => {
+    const { cluster, sessions, findService } = await setUp({ maxWriteWait: 200 })
+    const answer = cluster.hold('service', 'script')
+    const finding = findService()
+    await sessions.script.set('a', 'first')
+    await sessions.service.set('a', 'second')
+    expect(await sessions.script.get('a')).to.equal(undefined)
+    answer()
+    await finding
+  })
+
   for (const kind of ['expire', 'expireByTag'] as const) {
     it(`leaves the members that are found a stale value: ${kind}`, async () => {
       const { cluster, findService } = await setUp()

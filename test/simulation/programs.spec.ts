@@ -57,6 +57,13 @@ const RARE: Record<string, Omit<Program, 'members'> & Partial<Program>> = {
     seed: 1663647249,
     lines: [['a', 'row(7)'], ['a', 'block'], ['a', 'removeByTag(0..11)'], ['a', 'row(7)']]
   },
+  "a newcomer's overdue set does not outlast a later set during its handshake": {
+    limits: {},
+    setup: { ...SETUP, kind: 'load', hasTags: false, copies: 1, isEndless: true, options: { maxWriteWait: 12 } },
+    members: 1,
+    seed: 340679354,
+    lines: [['newcomer', 'set(7, 5 s)'], ['a', 'set(7, 5 s)']]
+  },
   'a write removes a key that a failed inner write has set': {
     limits: {},
     setup: { ...SETUP, kind: 'memoize', hasTags: false },
