@@ -1,6 +1,7 @@
 // In virtual time: new processes, and the removals from before they joined.
 
 import { expect } from 'chai'
+import { STALL_TIME } from '../../src/cache/model/patience.ts'
 import { MAX_LOGGED_REMOVALS } from '../../src/cache/rpc/limits.ts'
 import { CATCH_UP, type Report } from '../../src/cache/rpc/messages/invalidation.ts'
 import { Peer } from '../../src/cache/rpc/peer.ts'
@@ -28,6 +29,36 @@ describe('a member that joins after many removals', () => {
     await cluster.run(SETTLED).finally(undo)
     expect(newcomer.core.coherence.catchUp.isComplete).to.equal(true)
     expect(reported).to.be.within(tags.length, 1.2 * tags.length)
+  })
+
+  it('asks the others in time, although the first answer is late and their records are missing', async () => {
+    const cluster = new CalmCluster(1)
+    const [a, b, c, newcomer] = cluster.nodes
+    cluster.start(a, b, c)
+    await cluster.run(SETTLED)
+    await cluster.done(a.group.removeByTag(Array.from({ length: 3_000 }, (_, i) => `order:${i}`)))
+    cluster.start(newcomer)
+    const { view, context: { network } } = newcomer.core
+    Object.assign(view, { versionOf: () => undefined })
+    const asked = new Set<Peer>()
+    const firstAnswer = Promise.withResolvers<void>()
+    const undo = patch(Peer, 'call', original => async function (this: Peer, message, ...rest) {
+      const isFirst = asked.size === 0
+      if (message.name === CATCH_UP.name && network.peer(this.id) === this) {
+        asked.add(this)
+        if (isFirst) await firstAnswer.promise
+      }
+      return await original.call(this, message, ...rest) as never
+    })
+    try {
+      await cluster.run(SETTLED, () => asked.size > 0)
+      await cluster.run(0.8 * STALL_TIME)
+      firstAnswer.resolve()
+      await cluster.run(0.5 * STALL_TIME)
+    } finally {
+      undo()
+    }
+    expect(asked.size).to.equal(3)
   })
 })
 

@@ -259,12 +259,14 @@ export class CatchUp {
     this.#caughtUp.delete(id)
     const since = this.#knownUntil(id)
     const isUnannounced = this.#isUnannounced(id)
+    // both waits share this limit, so that the values that wait ANSWER_TIME for the catch-up are not loaded again
+    const askBy = awake.now() + STALL_TIME
     // a newcomer meets all members at once, and each of them would send it the same removals
     if (typeof this.#first !== 'string') await this.#first
     // A peer's stream may come before its own record, which says whether it can leave out what this node knows.
     const hasRecord = (): boolean => view.versionOf(id) !== undefined
     if (!hasRecord() && this.#removals.heardSince(since - MISSED_MARGIN, MANY_KNOWN).length === MANY_KNOWN) {
-      await waitUntil(awake, STALL_TIME, hasRecord)
+      await waitUntil(awake, askBy - awake.now(), hasRecord)
     }
     if (isUnannounced && !(await this.#ask(id, ALL_REMEMBERED, CATCH_UP_TIMEOUT)).isComplete) {
       // The peer remembers too little, so this node drops its values and goes on as if it had just met the cluster:
