@@ -10,8 +10,10 @@ import { tmpdir } from 'node:os'
 import { setImmediate } from 'node:timers/promises'
 import { Keyv } from 'keyv'
 import { KeyvGroupcache, wrap } from '../../src/adapters/keyv/index.ts'
+import { Monitor } from '../../src/cache/monitoring/monitor.ts'
 import { bootstrap, createGroupcache } from '../../src/index.ts'
 import { addressOf, keyOwnedBy, startNode, stopNodes } from '../support/nodes.ts'
+import { patch } from '../support/patch.ts'
 import { RELEASES, SAME_CODE, hasReleased, importReleased } from '../support/released.ts'
 import { rejection } from '../support/thrown.ts'
 import { until } from '../support/until.ts'
@@ -312,6 +314,24 @@ describe('members of the last release and of today', function () {
     expect([await read(current, 'acme'), await read(current, 'bolt')]).to.deep.equal([[2], [1]])
     expect(await job.group.get('session')).to.equal('ada')
     tenants.disable()
+  })
+
+  it("cause a warning if a clear of one tenant's results fails after maxWriteWait", async () => {
+    await join('released', 'a')
+    const { node } = await join('new', 'b', { maxWriteWait: 50 })
+    const listing = Promise.withResolvers<never>()
+    let isAsked = false
+    const undo = patch(Monitor, 'figuresOf', () => () => {
+      isAsked = true
+      return listing.promise
+    })
+    const warnings = await warningsOf('GROUPCACHE_WRITE_NOT_REMOVED', async () => {
+      await node.clear({ scope: 'acme' })
+      await until(() => isAsked)
+      listing.reject(new Error('no response'))
+      await setImmediate()
+    }).finally(undo)
+    expect(warnings).to.have.length(1)
   })
 
   it('lose the values of every group when a new member clears the cache', async () => {

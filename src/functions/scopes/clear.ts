@@ -45,10 +45,11 @@ export function namesScope (options: ClearOptions | undefined): options is Clear
 /** @param group - that of a function, or {@link EVERY_GROUP} */
 export async function clearScope (host: ClearHost, group: string, { scope, signal }: ClearOptions): Promise<void> {
   const prefix = scopePrefix(scope) ?? refuseKey('scope', 'a value of the scope, such as the id of a tenant', scope)
-  const { awake, maxWriteWait } = host.cluster.core.context
+  const { context: { awake, maxWriteWait }, coherence: { calls } } = host.cluster.core
   const clearing = removeResults(host, group, prefix, signal)
+  if (maxWriteWait === undefined) return clearing
   // one limit for all of its steps
-  await (maxWriteWait === undefined ? clearing : within(awake, maxWriteWait, clearing))
+  await within(awake, maxWriteWait, clearing, () => { calls.inBackground(group, () => clearing) })
 }
 
 async function removeResults (host: ClearHost, group: string, prefix: string, signal?: AbortSignal): Promise<void> {
