@@ -2,7 +2,9 @@
 
 import { expect } from 'chai'
 import { SEED } from '../../support/seeds.ts'
-import { simulateHandOver, simulateOverlappingFaults, simulateSingleFaults } from '../../support/feed-sim/simulate.ts'
+import {
+  simulateHandOver, simulateLargeFleet, simulateOverlappingFaults, simulateSingleFaults
+} from '../../support/feed-sim/simulate.ts'
 
 /** SEED=n repeats one run, and SEEDS=n makes so many. */
 const SEEDS = process.env['SEED'] === undefined
@@ -25,6 +27,11 @@ describe('the simulation of a PostgreSQL feed', function () {
       }
     })
   }
+
+  it('sends few questions in a large fleet, also during a hand-over and without a proof', async () => {
+    const { violations, trace } = await simulateLargeFleet(SEED)
+    expect(violations, [`SEED=${SEED}`, ...trace].join('\n')).to.deep.equal([])
+  })
 
   it('repeats a run for the same seed', async () => {
     expect(await simulateOverlappingFaults(SEED)).to.deep.equal(await simulateOverlappingFaults(SEED))

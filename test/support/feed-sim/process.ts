@@ -143,6 +143,7 @@ export class SimProcess implements Host, FeedCluster {
   ask ({ name }: Member, question: FeedQuestion): Promise<FeedAnswer> {
     const { world, processes } = this.#surroundings
     const { scheduler } = world
+    world.questions++
     const receiver = processes.values().find(each => each.name === name)
     return new Promise((resolve, reject) => {
       const fail = (): void => { reject(new Error('no response')) }

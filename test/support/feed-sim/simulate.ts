@@ -15,6 +15,9 @@ export interface Outcome {
 const SETTLING_TIME = 13_000
 /** Half a second, and the messages of two removals. */
 const MAX_TAKE_OVER_TIME = 500 + 4 * MAX_LATENCY
+const LARGE_FLEET = 30
+/** The questions of one process in a second. Asking all others in each tick would take 58. */
+const MAX_QUESTION_RATE = 20
 
 const PROCESS_FAULTS: Record<string, (fleet: Fleet, process: SimProcess) => void> = {
   'is killed': (_fleet, process) => { process.kill() },
@@ -100,6 +103,34 @@ export function simulateHandOver (seed: number): Promise<Outcome> {
     await world.run(SETTLING_TIME)
     await fleet.checkSettled()
     if (results.losses > 0) world.violate('all results are lost after a hand-over')
+  })
+}
+
+/** A large fleet stops a listener, and then gets no proofs. Neither may have a process ask all others again and again. */
+export function simulateLargeFleet (seed: number): Promise<Outcome> {
+  return simulate(seed, async fleet => {
+    const { world, server } = fleet
+    const check = async (when: string, ms: number): Promise<void> => {
+      const before = world.questions
+      await world.run(ms)
+      const rate = (world.questions - before) / fleet.processes.size / (ms / 1_000)
+      if (rate > MAX_QUESTION_RATE) world.violate(`each process sends ${Math.round(rate)} questions a second ${when}`)
+    }
+    while (fleet.processes.size < LARGE_FLEET) fleet.join()
+    await world.run(3_000)
+    await fleet.checkSettled()
+
+    // the slots of the successors wait for this transaction
+    server.update(0, 5_000, 0)
+    for (const process of [...fleet.withRole('leader'), ...fleet.withRole('standby')]) fleet.stop(process)
+    await check('during a hand-over', 2_000)
+    await world.run(SETTLING_TIME)
+    await fleet.checkSettled()
+
+    fleet.mayReject = true
+    server.update(0, 0, 2 * MAX_LAG)
+    await world.run(MAX_LAG / 2)
+    await check('without a proof', MAX_LAG)
   })
 }
 

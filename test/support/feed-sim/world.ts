@@ -12,6 +12,8 @@ export class World {
   /** The faults so far, for the report of a failure. */
   readonly trace: string[] = []
   readonly violations: string[] = []
+  /** How many questions the followers have sent each other. */
+  questions = 0
 
   constructor (seed: number) {
     this.random = seeded(seed)

@@ -18,6 +18,10 @@ export class Deadline {
     this.#ranAt = this.#provenAt = realTime
   }
 
+  get provenAt (): number {
+    return this.#provenAt
+  }
+
   /** When results have to expire. A tick early, because only a tick notices it. */
   get end (): number {
     return this.#provenAt + this.#maxLag - TICK

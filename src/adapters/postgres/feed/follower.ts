@@ -126,9 +126,10 @@ export class Follower {
     this.#phase = 'leaving'
     if (!isEnabled) return
     const since = this.#now()
-    for (;;) {
+    for (let hasToldAll = false; ; hasToldAll = true) {
       this.#roles.setMembers(cluster.members())
-      await within(clock, TICK, Promise.all(this.#roles.others.map(member => this.#send(member))))
+      const asked = hasToldAll ? this.#roles.chosen(this.#now()) : this.#roles.others
+      await within(clock, TICK, Promise.all(asked.map(member => this.#send(member))))
       const now = this.#now()
       if (!this.#listener.isTrusted || this.#roles.isRelieved(since, now) || now - since > MAX_LEAVE_TIME) break
       await pause(clock, RETRY_DELAY)
@@ -221,8 +222,10 @@ export class Follower {
     if (proof !== undefined) return proof
 
     // A listener that is no longer chosen may still have the only trusted stream. The next attempt would ask it.
+    // The time between two questions to a member doubles, or else all would ask all in each tick of an outage.
     const asked = new Set(listeners.map(idOf))
-    await Promise.all(roles.others.filter(member => !asked.has(idOf(member))).map(member => this.#send(member)))
+    const unheard = roles.unheardSince((this.#deadline.provenAt + this.#now()) / 2)
+    await Promise.all(unheard.filter(member => !asked.has(idOf(member))).map(member => this.#send(member)))
     if (roles.mayHaveTrusted(this.#now())) return undefined
     return askInTurn(clock, roles.chosen(this.#now()), undefined, (member, index) =>
       this.#send(member, { maxAge, isFirstChoice: index === 0, mayClear: true }))

@@ -91,6 +91,11 @@ export class Roles {
     })
   }
 
+  /** The other members whose status is unknown, or from before this time. */
+  unheardSince (time: number): Member[] {
+    return this.others.filter(member => this.#peerOf(idOf(member)).heardAt <= time)
+  }
+
   /** The members that probably have a proof, the best first. A listener that is late gives way to the other. */
   listeners (now: number): Member[] {
     const [late, prompt] = [true, false].map(isLate => this.#members.filter(
