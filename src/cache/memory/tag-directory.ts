@@ -94,9 +94,17 @@ export class TagDirectory<Group> {
         if (cells[at + HASH] === hash) numbers.push(cells[at + NUMBER] as number)
       }
     }
-    if (numbers.length + this.#unlisted.size === 0) return [...this.#matchingAll]
-    const groups = numbers.sort((a, b) => a - b).flatMap(number => this.#byNumber.get(number) ?? [])
-    return [...new Set([...this.#matchingAll, ...this.#unlisted, ...groups])]
+    const groups: Group[] = []
+    for (const group of this.#matchingAll) groups.push(group)
+    for (const group of this.#unlisted) if (!this.#matchingAll.has(group)) groups.push(group)
+    if (numbers.length > 1) numbers.sort((a, b) => a - b)
+    let previous = EMPTY
+    for (const number of numbers) {
+      const group = number === previous ? undefined : this.#byNumber.get(number)
+      if (group !== undefined && !this.#matchingAll.has(group)) groups.push(group)
+      previous = number
+    }
+    return groups
   }
 
   #register (group: Group): number {

@@ -92,7 +92,8 @@ export class Applier {
     }
     switch (removal.kind) {
       case 'tag':
-        return this.#dependents.tags.groupsWith(coveredTags(removal)).flatMap(({ name }) => groups.get(name) ?? [])
+        return this.#dependents.tags.groupsWith(coveredTags(removal)).map(({ name }) => groups.get(name))
+          .filter(group => group !== undefined)
       case 'keys': case 'all': return groups.values()
     }
   }
