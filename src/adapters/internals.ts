@@ -38,8 +38,6 @@ type MemberInternals = Partial<Pick<
 
 /** The view of a group that adapters hold. */
 export type InternalGroup<V> = Group<V, undefined> & {
-  /** This process has opened the group by name, and has not defined it. */
-  readonly isOnlyNamed?: boolean
   /** The current call may be part of a `cache.write`. */
   readonly isInWrite?: boolean
   /** The call has the async context of a `cache.write` that has ended. */

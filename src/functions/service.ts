@@ -36,6 +36,8 @@ export interface SharedGroups {
    * @throws InvalidParametersError
    */
   checkGroupScope (name: string, scope: unknown): void
+  /** Returns a group that only other members have, to inspect or remove its keys. This member owns none of them. */
+  borrowGroup (name: string): Group<unknown>
 }
 
 /** @internal */
@@ -80,10 +82,20 @@ export function withFunctions<Components, Service extends CacheService> (
     }
 
     readonly #open = <V>(name: string, options?: GroupOptions<V>, fn?: MemoizedFunction<V>): FunctionHandle<V> => {
-      const { registry, settings } = this.parts
-      const group = registry.open(
+      const group = this.parts.registry.open(
         name, options, (given, classes) => functionSettings(given, classes, this.#release, fn), isSecondCopy
-      ) as FunctionGroup<V>
+      )
+      return this.#handleOf(group as FunctionGroup<V>)
+    }
+
+    borrowGroup (name: string): Group<unknown> {
+      const { registry, settings } = this.parts
+      const group = registry.borrow(name, functionSettings({}, settings.classes, this.#release))
+      return this.#handleOf(group as FunctionGroup<unknown>)
+    }
+
+    #handleOf<V> (group: FunctionGroup<V>): FunctionHandle<V> {
+      const { registry, settings } = this.parts
       return new FunctionHandle(group, registry.hostOf(group), this.#verifier, settings.scope || undefined)
     }
 

@@ -1,12 +1,15 @@
 // The commands, run in this process against real members. As processes: test/processes/cli.spec.ts.
 
 import { expect } from 'chai'
+import { bytes } from '../../src/index.ts'
 import { clientOf } from '../../src/tools/cli/client.ts'
 import VERSION from '../../src/cache/runtime/process/version.js'
 import { command, type Outcome } from '../support/cli.ts'
 import { stopClusters, testCluster } from '../support/clusters.ts'
 import { HttpOrigin, closeServers, openAt, openServer, snapshotOf } from '../support/http-servers.ts'
 import { rejection } from '../support/thrown.ts'
+import { until } from '../support/until.ts'
+import { warningsOf } from '../support/warnings.ts'
 import type { Group } from '../../src/index.ts'
 import type { Shell } from '../../src/tools/cli/command.ts'
 
@@ -223,6 +226,28 @@ describe('the command line', () => {
     expect(await output(`inspect sessions ada -u ${url}`)).not.to.include('secret')
     here!.group('sessions', { ttl: '1h' })
     expect(await output(`get sessions ada -u ${url}`)).to.include('secret')
+  })
+
+  it("looks into another member's group without a warning, and does not become an owner of its keys", async () => {
+    const [here, there] = (await testCluster(2)).nodes
+    const { url } = await openAt(here!, { groups: 'all', token: TOKEN })
+    const files = there!.group('files', { ttl: '1h', codec: bytes() })
+    const keys = Array.from({ length: 40 }, (_, i) => `file${i}`)
+    const values = keys.map((_, i) => Uint8Array.of(i))
+    await files.set('first', Uint8Array.of(1))
+
+    const warnings = await warningsOf('GROUPCACHE_SETTINGS_DIFFER', async () => {
+      expect(await output(`inspect files first -u ${url}`)).to.match(/^age /m)
+      expect(await output(`keys files -u ${url}`)).to.equal('first\n')
+      // a member announces all its groups at once, so this one shows that the other has heard of any earlier one
+      here!.group('later', { load: () => 1 })
+      const later = there!.group('later')
+      await until(() => keys.every(key => !later.owner(key).self))
+      await files.setMany(keys.map((key, i) => [key, values[i]!]))
+    })
+    expect(await files.getMany(keys)).to.deep.equal(values)
+    expect(warnings).to.deep.equal([])
+    expect(here!.stats().groups).not.to.have.property('files')
   })
 
   it('status, members, top, check, --help and --version print for people', async () => {

@@ -295,7 +295,7 @@ describe('the first call after a block follows the writes that have resolved dur
   it('each method is listed', () => {
     const internal = [
       'constructor', 'isInWrite', 'isAfterWrite', 'toJSON', 'group', 'read', 'readMany', 'getReported', 'store',
-      'setAll', 'removeKeys', 'removalOf', 'namesOf', 'invalidate', 'broadcast', 'isOnlyNamed'
+      'setAll', 'removeKeys', 'removalOf', 'namesOf', 'invalidate', 'broadcast'
     ]
     const names = [GroupHandle, FunctionHandle].flatMap(({ prototype }) => Object.getOwnPropertyNames(prototype))
     expect([...Object.keys(CALLS), ...internal]).to.have.members([...new Set(names)])

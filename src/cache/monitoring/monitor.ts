@@ -169,8 +169,9 @@ export class Monitor {
 
   /** Describes the value of a key, or why it is missing. @param member - one that has the value, or else its owner */
   inspect (group: string, key: string, member: string): Promise<KeyReport> {
+    const { groups, borrowedGroups } = this.#node
     // a member that has just left reports no figures
-    return inspect(this.#node.groups.get(group), key, member, (id, asked) =>
+    return inspect(groups.get(group) ?? borrowedGroups.get(group), key, member, (id, asked) =>
       this.figuresOf(id, { past: false, keys: [{ group, key: asked }] }).catch(() => undefined))
   }
 

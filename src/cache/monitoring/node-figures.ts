@@ -49,6 +49,8 @@ const RUNTIME =
 export interface Monitored extends Pick<NodeContext, 'groups' | 'clock' | 'log'> {
   cache: Pick<Groupcache, 'members' | 'safeDispatchEvent'>
   settings: { cluster: string, weight: number, quorum?: number | undefined, log: GroupcacheLog | false | undefined }
+  /** See GroupRegistry.borrow. */
+  borrowedGroups: NodeContext['groups']
   memory: NodeMemory
   isolation: { readonly isIsolated: boolean }
   /** A function, because the cluster is built after its monitor. */

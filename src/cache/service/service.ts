@@ -169,6 +169,7 @@ export class CacheService extends TypedEventEmitter<GroupcacheEvents>
       application: init.cluster === undefined ? thisApplication() : undefined,
       displayName: this.displayName,
       groups: this.#groups,
+      borrowedGroups: new Map<string, CacheGroup<unknown>>(),
       events: new EventEmitter<NodeEvents>(),
       clock: systemClock,
       random: Math.random,

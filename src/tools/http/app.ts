@@ -46,7 +46,7 @@ export function createApp (settings: ServerSettings, ask = askOrigin): HttpApp {
     [name, 'group' in own ? applicationGroup(own.group) : createGroup(name, own, settings, ask)]))
   const local = new LocalStatus(cache, settings.servesAll ? 'all' : [...served.keys()])
   const locks: ServerState['locks'] = cache.group(LOCKS_GROUP, { scope: false })
-  const server: ServerState = { ...settings, served, borrowed: new Map(), local, locks }
+  const server: ServerState = { ...settings, served, borrowed: new Set(), local, locks }
   const streams = new EventStreams()
   let monitor: ClusterMonitor | undefined
   const runningMonitor = (): ClusterMonitor => {

@@ -2,7 +2,6 @@
 
 import type { HttpBindings } from '@hono/node-server'
 import type { Context } from 'hono'
-import type { InternalGroup } from '../../adapters/internals.ts'
 import type { Group } from '../../cache/model/types/group.ts'
 import type { LocalStatus } from './dashboard/local-status.ts'
 import type { ServerSettings } from './options.ts'
@@ -13,8 +12,8 @@ export type RequestContext = Context<ServerEnv>
 
 export interface ServerState extends ServerSettings {
   served: ReadonlyMap<string, ServedGroup>
-  /** The groups of other members that the server has opened by name, to inspect or remove their keys. */
-  borrowed: Map<string, InternalGroup<unknown>>
+  /** The groups of other members that the server has found, to inspect or remove their keys. */
+  borrowed: Set<string>
   /** A group that stores nothing. Its claims are cluster-wide locks, which serialise conditional changes of a key. */
   locks: Group<unknown>
   local: LocalStatus

@@ -4,7 +4,7 @@ import { HTTP_SERVER_GROUPS } from '../../cache/model/http-server-groups.ts'
 import { systemClock, within } from '../../cache/runtime/time/clock.ts'
 import { HttpError } from './http-error.ts'
 import { applicationGroup, type ServedGroup } from './served-group.ts'
-import type { InternalCache, InternalGroup } from '../../adapters/internals.ts'
+import type { InternalCache } from '../../adapters/internals.ts'
 import type { ServerState } from './context.ts'
 
 /** The most groups that an error names. */
@@ -12,10 +12,9 @@ const MAX_LISTED = 30
 /** Milliseconds that the other members have to say whether they have a group. */
 const SEARCH_TIMEOUT = 5_000
 
-/** Whether clients may read the values of a group, if it exists. With `'all'`, those are the member's own groups. */
-export function servesValues ({ served, servesAll, borrowed }: ServerState, name: string): boolean {
-  return served.has(name) ||
-    (servesAll && !HTTP_SERVER_GROUPS.includes(name) && borrowed.get(name)?.isOnlyNamed !== true)
+/** Whether clients may read the values of a group, if the member has it. */
+export function servesValues ({ served, servesAll }: ServerState, name: string): boolean {
+  return served.has(name) || (servesAll && !HTTP_SERVER_GROUPS.includes(name))
 }
 
 /** Whether clients may list, inspect and remove the keys of a group. A store and `'all'` allow that for every group. */
@@ -32,13 +31,16 @@ export async function findGroup (server: ServerState, name: string, usesValues: 
     throw noSuchGroup(server, usesValues)
   }
   if (Object.hasOwn(cache.stats().groups, name)) return applicationGroup(cache.group(name))
-  // `cache.group` creates a group that is missing, so a mistyped name must not get that far
   const isStore = cache.store !== undefined
-  const exists = (isStore || !usesValues) &&
+  if (usesValues && !isStore) throw noSuchGroup(server, usesValues)
+  // the member keeps each group that it opens, so a mistyped name must not get that far
+  const exists = server.borrowed.has(name) ||
     await within(systemClock, SEARCH_TIMEOUT, isAtAnyMember(cache, name), () => false)
-  if (!exists) throw noSuchGroup(server, usesValues)
-  if (!isStore) server.borrowed.set(name, cache.group(name) as InternalGroup<unknown>)
-  return applicationGroup(cache.group(name))
+  if (exists && isStore) return applicationGroup(cache.group(name))
+  const group = exists ? cache.borrowGroup?.(name) : undefined
+  if (group === undefined) throw noSuchGroup(server, usesValues)
+  server.borrowed.add(name)
+  return { ...applicationGroup(group), isBorrowed: true }
 }
 
 /** Lists the groups that the request could have named. */

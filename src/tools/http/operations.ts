@@ -168,13 +168,14 @@ function limitOf (c: RequestContext): number {
 async function inspectKey (request: KeyRequest): Promise<Response> {
   const { server, c, served } = request
   const { located, report: { held = null, missing = null, readValue } } = await inspectTypedKey(request)
+  const showsValue = server.showValues && served.isBorrowed !== true && servesValues(server, served.group.name)
   return c.json({
     ...locationOf(request, located),
     // JSON turns a ttl of Infinity into null
     held,
     missing,
     // the value may have gone meanwhile, or may not be an envelope
-    value: server.showValues && servesValues(server, served.group.name) && held?.where === 'main'
+    value: showsValue && held?.where === 'main'
       ? await readValue?.(PREVIEW_TIMEOUT).then(value => previewOf(served, value)).catch(() => null)
       : undefined
   })

@@ -15,6 +15,8 @@ export interface ServedGroup {
   group: Group<unknown>
   /** Whether clients may put values. The group's values are envelopes then. */
   isWritable: boolean
+  /** Only other members have the group, so its values are not shown. */
+  isBorrowed?: boolean
   origin?: OriginGroup
   /** Turns a value of the group into a response. */
   responseOf (value: unknown): Envelope

@@ -54,10 +54,6 @@ implements Omit<Group<V>, 'getOrSet' | 'claim'> {
   }
 
   /** For adapters; see adapters/internals.ts. */
-  get isOnlyNamed (): boolean {
-    return this.#state.isOnlyNamed
-  }
-
   get name (): string {
     return this.#state.name
   }

@@ -25,6 +25,7 @@ import type { HandleHost } from './handle.ts'
 export interface NodeParts extends Pick<NodeContext, 'events' | 'clock' | 'random' | 'log'> {
   settings: Settings
   groups: Groups<CacheGroup<unknown>>
+  borrowedGroups: Map<string, CacheGroup<unknown>>
   memory: NodeMemory
   cluster: Cluster
   monitor: Monitor
@@ -69,6 +70,14 @@ export class GroupRegistry {
       } else throw new DuplicateGroupError(name)
     }
     return existing ?? this.#createGroup(name, settings, isOnlyNamed)
+  }
+
+  /**
+   * Returns a group of other members, to inspect or remove its keys. It is not one of this node's groups: the node does
+   * not announce it and owns none of its keys, so it needs neither the group's settings nor its codec.
+   */
+  borrow (name: string, settings: GroupSettings<unknown>): CacheGroup<unknown> {
+    return this.#node.borrowedGroups.getOrInsertComputed(name, () => this.#buildGroup(name, settings, true))
   }
 
   /** Warns if another member has different settings for a group. @param only - the one group that has changed */
@@ -125,9 +134,8 @@ export class GroupRegistry {
     return codec instanceof AnyCodec && !codec.takes('bytes')
   }
 
-  /** @param isOnlyNamed - the group is created by name alone, and may get its options later */
-  #createGroup<V> (name: string, settings: GroupSettings<V>, isOnlyNamed: boolean): CacheGroup<V> {
-    const { groups, memory, cluster, monitor, folder, clock, random, log } = this.#node
+  #buildGroup<V> (name: string, settings: GroupSettings<V>, isOnlyNamed: boolean): CacheGroup<V> {
+    const { memory, cluster, monitor, clock, random, log } = this.#node
     const group = new CacheGroup(name, settings, cluster.core.peersOf(name), {
       cluster: this.#node.settings.cluster,
       clock,
@@ -141,6 +149,13 @@ export class GroupRegistry {
       usage: HTTP_SERVER_GROUPS.includes(name) ? new Usage() : monitor.figures.usage
     })
     group.isOnlyNamed = isOnlyNamed
+    return group
+  }
+
+  /** @param isOnlyNamed - the group is created by name alone, and may get its options later */
+  #createGroup<V> (name: string, settings: GroupSettings<V>, isOnlyNamed: boolean): CacheGroup<V> {
+    const { groups, cluster, folder } = this.#node
+    const group = this.#buildGroup(name, settings, isOnlyNamed)
     groups.set(name, group as CacheGroup<unknown>)
     cluster.begin(name, settings.source)
     group.adoptTtl()
