@@ -204,8 +204,21 @@ describe("the live page, in an operator's hands", function () {
       await postgres.main.restart(async () => {
         await shows('#feeds', /has lost the feed.*Check the database.*lapsed/)
         await shows('#verdict.bad', /has lost the feed.*Check the database/)
+        await shows('#marks', /all results of the database shop_\d+ expired/)
       })
       await shows('#feeds', /shop_\d+live/)
+    })
+
+    it('names the database whose results the feed has removed', async () => {
+      const database = await postgres.create()
+      const { price } = await openShop(web.cache, database, { name: 'cost' })
+      await price(1)
+      await live.open(server.url)
+      await live.lookUp('cost', '1')
+      await shows('#found', 'Remove …')
+      await database.run('ALTER TABLE items ADD COLUMN note text')
+      await shows('#marks', /all results of the database shop_\d+ were removed/)
+      await shows('#found', /removed .* ago with all results of the database shop_\d+/)
     })
   })
 })

@@ -15,5 +15,18 @@ export const BRIEF_TAG = 'groupcache:brief'
  */
 export const ANY_SOURCE = 'groupcache:sources'
 
-/** The beginning of the tag that each result of a feed has; see types/feed.ts. The rest has only letters. */
+/** The beginning of the tag that each result of a feed has; see types/feed.ts. */
 export const FEED_TAG_PREFIX = 'groupcache:feed:'
+
+/**
+ * The tag that each result of a database has.
+ * @param id - tells databases of the same name apart. Its digits end the tag's family, so all feeds share one family
+ */
+export function feedTag (id: number, database: string): string {
+  return `${FEED_TAG_PREFIX}${id}:${database}`
+}
+
+/** The name of the database in a {@link feedTag}; undefined for any other tag. */
+export function databaseOf (tag: string): string | undefined {
+  return tag.startsWith(FEED_TAG_PREFIX) ? tag.slice(tag.indexOf(':', FEED_TAG_PREFIX.length) + 1) : undefined
+}

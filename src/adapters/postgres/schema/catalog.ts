@@ -1,7 +1,7 @@
 // What listeners and readers have to agree on: the tables, their tags, and the columns by which rows are named.
 
 import { hash } from 'node:crypto'
-import { FEED_TAG_PREFIX } from '../../../cache/model/reserved-tags.ts'
+import { feedTag } from '../../../cache/model/reserved-tags.ts'
 import { refusalOf } from './coverage.ts'
 import type { KeyType, Relation, SchemaFacts } from './facts.ts'
 
@@ -59,7 +59,7 @@ export function buildCatalog (facts: SchemaFacts): Catalog {
     for (const name of [relation.name, table.name]) byName.getOrInsert(name, []).push(table)
   }
   const { server, digest } = facts
-  const tag = FEED_TAG_PREFIX + lettersOf(database)
+  const tag = feedTag(hash('sha256', database, 'buffer').readUIntBE(0, 6), facts.database)
   return { name: facts.database, tag, server, digest, version: `schema@${lettersOf(database + digest)}`, byOid, byName }
 }
 

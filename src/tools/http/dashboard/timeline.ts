@@ -3,6 +3,7 @@
 
 import { isScope } from '../../../cache/model/dependencies.ts'
 import { isExpiry, type KeyRemoval, type Removal } from '../../../cache/model/removal.ts'
+import { databaseOf } from '../../../cache/model/reserved-tags.ts'
 import { VARIANTS_TAG } from '../proxy/origin-group.ts'
 import { mainMarks, type Mark } from '../page/events.ts'
 import type { Member } from '../../../cache/model/types/group.ts'
@@ -73,9 +74,9 @@ function marksOf (removal: Exclude<Removal, KeyRemoval>, at: number): Mark | Mar
 export function withRemovals (marks: readonly Mark[], cache: InternalCache, span: number): Mark[] {
   const now = Date.now()
   const removals = (cache.monitor?.wideRemovals() ?? []).flatMap(({ ago, removal }) => marksOf(removal, now - ago))
-  // a service may remove a tag with each write
-  const merged = ['tag', 'expiry', 'group']
-    .flatMap(kind => seriesOf(removals.filter(mark => mark.kind === kind), MAX_REMOVAL_GAP))
+  // a service may remove a tag with each write. Such a series must not hide the removal of a database's results
+  const merged = [...Map.groupBy(removals, ({ kind, name }) => `${kind} ${databaseOf(name) ?? ''}`).values()]
+    .flatMap(alike => seriesOf(alike, MAX_REMOVAL_GAP))
     .flatMap(series => series.length <= MAX_SINGLE_MARKS ? series : spanOf(series))
   return mainMarks([...marks, ...merged].filter(({ at }) => now - at < span), MAX_MARKS)
 }

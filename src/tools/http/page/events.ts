@@ -1,6 +1,7 @@
 // What the live page and the command line share as clients of an HTTP server: its paths, its event stream, and the
 // texts of a cluster's events. This file runs in browsers and in Node.js.
 
+import { databaseOf } from '../../../cache/model/reserved-tags.ts'
 import { count, duration } from './format.ts'
 import type { Rates } from '../../../cache/stats/index.ts'
 import type { HistoryColumns } from '../dashboard/history.ts'
@@ -45,17 +46,15 @@ export const MARKS: Record<Mark['kind'], { sign: string, colour: string, text: (
       (loads === undefined ? '' : `, which cost ${count(loads)} loads`)
   },
   join: { sign: '△', colour: 'green', text: ({ name }) => `${name} joined` },
-  tag: {
-    sign: '◇',
-    colour: 'violet',
-    text: ({ name, group }) => `tag ${name} was removed from ${group || 'every group'}`
-  },
-  expiry: {
-    sign: '◇',
-    colour: 'orange',
-    text: ({ name, group }) => `tag ${name} expired in ${group || 'every group'}`
-  },
+  tag: { sign: '◇', colour: 'violet', text: mark => tagChange(mark, 'was removed from', 'were removed') },
+  expiry: { sign: '◇', colour: 'orange', text: mark => tagChange(mark, 'expired in', 'expired') },
   group: { sign: '◆', colour: 'violet', text: ({ name }) => `group ${name} was cleared` }
+}
+
+function tagChange ({ name, group }: Mark, ofTag: string, ofDatabase: string): string {
+  const database = group ? undefined : databaseOf(name)
+  if (database !== undefined) return `all results of the database ${database} ${ofDatabase}`
+  return `tag ${name} ${ofTag} ${group || 'every group'}`
 }
 
 export function describe (mark: Mark): string {

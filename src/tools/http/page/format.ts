@@ -1,5 +1,6 @@
 // Formats numbers for the live page, the command line and the health findings. Runs in browsers and in Node.js.
 
+import { databaseOf } from '../../../cache/model/reserved-tags.ts'
 import type { KeyInspection } from '../inspection.ts'
 
 export type NumberFormat = (value: number | null | undefined) => string
@@ -54,10 +55,12 @@ export const hitRate = ({ gets, foundGets }: Record<'gets' | 'foundGets', number
 
 export function whyMissing (missing: KeyInspection['missing']): string {
   if (!missing) return 'not known: it was never loaded by its owner, or has ended long ago'
-  const { reason, ago = 0, by, tag, source, version } = missing
+  const { reason, ago = 0, by, tag = '', source, version } = missing
   if (reason === 'version') return `of another version: it was made by other code${version ? ` (${version})` : ''}`
   const when = `${reason} ${duration(ago)} ago`
   if (by === undefined) return reason === 'evicted' ? `${when}, for lack of memory` : when
+  const database = databaseOf(tag)
+  if (database !== undefined) return `${when} with all results of the database ${database}`
   const key = source ? 'a key' : 'its key'
   const named = by === 'tag' ? `the tag ${JSON.stringify(tag)}` : by === 'clear' ? 'clear' : key
   return `${when} by ${named}${source ? ` of ${JSON.stringify(source)}, which it was built from` : ''}`
