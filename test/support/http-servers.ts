@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { createHttpServer } from '../../src/tools/http/index.ts'
-import { readEvents } from '../../src/tools/http/page/events.ts'
+import { readEvents } from '../../src/tools/cli/event-stream.ts'
 import { testNodes } from './clusters.ts'
 import type { ClusterSnapshot } from '../../src/tools/http/dashboard/snapshot.ts'
 import type { HttpServer, HttpServerOptions } from '../../src/tools/http/index.ts'

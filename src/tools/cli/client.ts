@@ -1,8 +1,8 @@
 // Sends requests to the HTTP server of a running member, and turns each failure into a one-line error.
 
 import { secretsIn } from '../../cache/model/config/secrets.ts'
-import { readEvents } from '../http/page/events.ts'
 import { CliError } from './cli-error.ts'
+import { readEvents } from './event-stream.ts'
 import { isObject } from '../../cache/runtime/data/objects.ts'
 import type { HistoryColumns } from '../http/dashboard/history.ts'
 import type { ClusterSnapshot, Status } from '../http/dashboard/snapshot.ts'

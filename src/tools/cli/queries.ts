@@ -2,14 +2,14 @@
 
 import { escaped } from '../../cache/runtime/data/text.ts'
 import { bodyAsJson } from '../http/envelope.ts'
-import { MAX_LISTED_KEYS, pathOf } from '../http/page/events.ts'
+import { MAX_LISTED_KEYS, type KeyInspection, type KeyLocation, type NamedMember } from '../http/inspection.ts'
+import { pathOf } from '../http/page/events.ts'
 import { NONE, duration, percent, plural, size, whyMissing } from '../http/page/format.ts'
 import { CliError } from './cli-error.ts'
 import { CLIENT_FLAGS, clientOf, type Client } from './client.ts'
 import { checkQuotes, findTagged, hasKey, hasTag, locateKey } from './lookups.ts'
 import { jsonOf, table } from './terminal.ts'
 import type { MemberView } from '../http/dashboard/snapshot.ts'
-import type { KeyInspection, KeyLocation, NamedMember } from '../http/inspection.ts'
 import type { Command, Parsed } from './command.ts'
 
 const CALL_KEYS = 'The key of a memoized function is its arguments as JSON, such as 7 or \'"ada"\'.'

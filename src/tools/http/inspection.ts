@@ -1,5 +1,8 @@
 // The JSON with which the HTTP server describes keys and tags, as the command line and the live page read it.
 
+/** The most keys that the HTTP server lists in one response. */
+export const MAX_LISTED_KEYS = 100_000
+
 export interface NamedMember { displayName: string, peerId: string }
 
 /** `GET /v1/{group}:owner`. */

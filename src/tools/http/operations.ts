@@ -12,10 +12,9 @@ import { HttpError } from './http-error.ts'
 import { bodyField } from './json-body.ts'
 import { hasDependents, inspectTypedKey, locateKey, type LocatedKey } from './locate-key.ts'
 import { deleteValue, forwardToOrigin, getValue, putValue } from './values.ts'
-import { MAX_LISTED_KEYS } from './page/events.ts'
+import { MAX_LISTED_KEYS, type KeyInspection } from './inspection.ts'
 import type { Member } from '../../cache/model/types/group.ts'
 import type { GroupRequest, KeyRequest, RequestContext, ServerState } from './context.ts'
-import type { KeyInspection } from './inspection.ts'
 import type { ServedGroup } from './served-group.ts'
 
 /** Keys that one request may name. */

@@ -5,9 +5,8 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { mock } from 'node:test'
 import { createApp, type HttpApp } from '../../../src/tools/http/app.ts'
 import { serverSettings } from '../../../src/tools/http/options.ts'
-import {
-  describe as textOf, mainMarks, readEvents, samplesOf
-} from '../../../src/tools/http/page/events.ts'
+import { readEvents } from '../../../src/tools/cli/event-stream.ts'
+import { describe as textOf, mainMarks, samplesOf } from '../../../src/tools/http/page/events.ts'
 import { hitRate } from '../../../src/tools/http/page/format.ts'
 import { Monitor } from '../../../src/cache/monitoring/monitor.ts'
 import { startCluster, useVirtualTime } from '../../support/virtual-cluster.ts'

@@ -1,5 +1,5 @@
-// What the live page and the command line share as clients of an HTTP server: its paths, its event stream, and the
-// texts of a cluster's events. This file runs in browsers and in Node.js.
+// What the live page and the command line share as clients of an HTTP server: its paths, its samples, and the texts of
+// a cluster's events. This file runs in browsers and in Node.js.
 
 import { databaseOf } from '../../../cache/model/reserved-tags.ts'
 import { count, duration } from './format.ts'
@@ -30,8 +30,6 @@ export type ChartSample = { at: number } & Record<keyof Rates, number | null>
 /** Milliseconds without a snapshot after which what is shown counts as outdated. */
 export const OUTDATED_AFTER = 3_000
 export const TEN_MINUTES = 600_000
-/** The most keys that the HTTP server lists in one response. */
-export const MAX_LISTED_KEYS = 100_000
 
 /** The text of each kind of event, and its sign and colour in the charts. The most important kind is first. */
 export const MARKS: Record<Mark['kind'], { sign: string, colour: string, text: (mark: Mark) => string }> = {
@@ -93,24 +91,3 @@ export const taggedPath = (group: string | undefined, query: Record<string, stri
 /** Whether a search has found any value with its tag; undefined = unknown. */
 export const hasValues = ({ values, unknown }: TaggedValues): boolean | undefined =>
   values.length > 0 || (unknown.length === 0 ? false : undefined)
-
-/** Yields the name and data of each server-sent event until the stream ends. An EventSource could not send a token. */
-export async function * readEvents ({ body }: Response): AsyncGenerator<[string, unknown]> {
-  if (body === null) return
-  const reader = body.pipeThrough(new TextDecoderStream()).getReader()
-  try {
-    for (let text = ''; ;) {
-      const { done, value } = await reader.read()
-      if (done) return
-      const blocks = (text + value).split('\n\n')
-      text = blocks.pop() ?? ''
-      for (const block of blocks) {
-        const [, event, data = ''] = /^event: (.*)\ndata: ([\s\S]*)$/.exec(block) ?? []
-        if (event !== undefined) yield [event, JSON.parse(data)]
-      }
-    }
-  } finally {
-    // closes the connection if the caller stops early; rejects only with an error that the caller has got already
-    reader.cancel().catch(() => {})
-  }
-}
