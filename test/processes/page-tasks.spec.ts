@@ -107,12 +107,19 @@ describe("the live page, in an operator's hands", function () {
     await shows('#groups-table [aria-sort]', 'group')
     await page.locator('.plot').first().tap()
     await shows('[aria-label=Gets] .when', /\d\d:\d\d/)
+    // on a slow connection, the panel asks again before its first look-up is answered
+    await page.route(/:look\?/, async route => {
+      await live.nextUpdate()
+      await live.nextUpdate()
+      await route.continue()
+    })
     await page.locator('#hottest').getByRole('button', { name: '/home' }).tap()
     await shows('#found', 'Remove …')
     await until(async () => {
       const buttons = await page.locator('#found .buttons').boundingBox()
       return buttons !== null && buttons.y > 0 && buttons.y + buttons.height <= PHONE.viewport.height
     })
+    await page.unrouteAll({ behavior: 'wait' })
     await live.expectAccessible()
   })
 

@@ -25,20 +25,24 @@ function focusPanel (): void {
 export function KeyButton ({ group, name }: { group: string, name: string }): VNode {
   const label = labelOf(name)
   if (state.snapshot?.served.includes(group) !== true) return oneLine(label)
-  const open = async (): Promise<void> => {
+  const open = (): void => {
     const isTruncated = name.length === MAX_SHOWN + 1 && name.endsWith('…')
     focusPanel()
     // the cut may have split a surrogate pair
-    await lookUp(group, isTruncated ? name.replace(/\ufffd?…$/, '') : name, isTruncated)
-    document.getElementById('look-card')?.scrollIntoView({ block: 'nearest' })
+    void lookUp(group, isTruncated ? name.replace(/\ufffd?…$/, '') : name, isTruncated)
   }
-  return <button class='plain' aria-label={label} onClick={() => { void open() }}>{oneLine(label)}</button>
+  return <button class='plain' aria-label={label} onClick={open}>{oneLine(label)}</button>
 }
 
 export function LookUp ({ served }: { served: string[] }): VNode {
   const { group = '', typedKey, search } = state
   // the chosen group stays, even if no member has it at the moment
   const groups = [...new Set([...served, group])].filter(name => name !== '').sort()
+  // a key's button gives the panel the focus, and the panel grows when the result arrives
+  useLayoutEffect(() => {
+    if (document.activeElement?.id !== 'look-title') return
+    document.getElementById('look-card')?.scrollIntoView({ block: 'nearest' })
+  }, [search?.key, search?.found === undefined])
   const submit = (event: SubmitEvent): void => {
     event.preventDefault()
     void lookUp(group, typedKey, true)
