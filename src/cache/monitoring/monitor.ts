@@ -145,6 +145,11 @@ export class Monitor {
   /** Whether any member has declared the keys of a group private. */
   readonly hasPrivateKeys = (group: string): boolean => this.#node.cluster().view.ringOf(group).hasPrivateKeys
 
+  /** Whether a member has a group, as far as this node has heard. */
+  hasGroup (id: string, group: string): boolean {
+    return this.#node.cluster().view.ringOf(group).isAt(id)
+  }
+
   /** Whether the keys of a group are the encoded arguments of a memoized function. */
   hasCallKeys (group: string): boolean {
     return this.#node.cluster().view.ringOf(group).memoized === 'arguments'

@@ -423,7 +423,7 @@ export class CacheService extends TypedEventEmitter<GroupcacheEvents>
   get monitor (): Pick<
     Monitor,
     'figuresOf' | 'inspect' | 'searchTag' | 'hasPrivateKeys' | 'ownerOf' | 'shares' | 'wideRemovals' | 'dismiss' |
-    'setHttpAddress' | 'hasCallKeys' | 'pendingWeightOf' | 'releaseOf' | 'lacksMailbox'
+    'setHttpAddress' | 'hasCallKeys' | 'hasGroup' | 'pendingWeightOf' | 'releaseOf' | 'lacksMailbox'
   > {
     return this.#monitor
   }
