@@ -19,8 +19,8 @@ export function warnOfCaughtError (group: string, source: string): void {
 /** @param source - the group of the value with the short ttl */
 export function warnOfShortenedTtl (group: string, source: string): void {
   const message = `results of ${show(group)} are cached for a tenth of their ttl or less, because they are built ` +
-    `from values of ${show(source)} that end so soon. If they show those values, shorten their ttl. If they need not ` +
-    `end with those, not even at a removal, give ${show(source)} the option \`passOn: false\``
+    `from values of ${show(source)} that expire sooner. If they show those values, shorten their ttl. If they may ` +
+    `outlive those values, even after a removal, give ${show(source)} the option \`passOn: false\``
   warnOnce('GROUPCACHE_SHORTENED_TTL', message, group)
 }
 
