@@ -1,7 +1,8 @@
 // Finds the group that a request names.
 
 import { HTTP_SERVER_GROUPS } from '../../cache/model/http-server-groups.ts'
-import { pause, systemClock, within } from '../../cache/runtime/time/clock.ts'
+import { systemClock, within } from '../../cache/runtime/time/clock.ts'
+import { waitUntil } from '../../cache/runtime/time/wait.ts'
 import { HttpError } from './http-error.ts'
 import { applicationGroup, type ServedGroup } from './served-group.ts'
 import type { InternalCache } from '../../adapters/internals.ts'
@@ -11,7 +12,6 @@ import type { ServerState } from './context.ts'
 const MAX_LISTED = 30
 /** Milliseconds that the other members have to say whether they have a group. */
 const SEARCH_TIMEOUT = 5_000
-const POLL_INTERVAL = 20
 
 /** Whether clients may read the values of a group, if the member has it. */
 export function servesValues ({ served, servesAll }: ServerState, name: string): boolean {
@@ -59,15 +59,12 @@ function noSuchGroup (server: ServerState, usesValues: boolean): HttpError {
 async function isAtAnyMember ({ members, monitor }: InternalCache, name: string): Promise<boolean> {
   // the figures have only the busiest groups of a member, and an application may have many memoized functions
   if (monitor?.hasPrivateKeys(name) === true) return true
-  const deadline = systemClock.now() + SEARCH_TIMEOUT
   return Promise.any(members.map(async ({ peerId }) => {
     const id = String(peerId)
     const figures = await monitor?.figuresOf(id, { past: false, keys: [] })
     if (figures?.groups.some(group => group.name === name) !== true) throw new Error('not at this member')
     // only the announcement of a new group says who owns its keys, and whether they are private
-    while (monitor?.hasGroup(id, name) === false) {
-      if (systemClock.now() > deadline) throw new Error('not announced')
-      await pause(systemClock, POLL_INTERVAL)
-    }
+    const isAnnounced = (): boolean => monitor?.hasGroup(id, name) === true
+    if (!await waitUntil(systemClock, SEARCH_TIMEOUT, isAnnounced)) throw new Error('not announced')
   })).then(() => true, () => false)
 }
