@@ -160,15 +160,17 @@ describe('a write during the first search', () => {
     expect(await sessions.script.get('a')).to.equal('in')
   })
 
-  it('does not serve an overdue set once a busy member has replaced it', async () => {
+  it('keeps an overdue set during a handshake, until it hears of a later one', async () => {
     const { cluster, sessions, findService } = await setUp({ maxWriteWait: 200 })
     const answer = cluster.hold('service', 'script')
     const finding = findService()
     await sessions.script.set('a', 'first')
+    expect(await sessions.script.get('a')).to.equal('first')
     await sessions.service.set('a', 'second')
-    expect(await sessions.script.get('a')).to.equal(undefined)
     answer()
     await finding
+    await sleep(1_000)
+    for (const group of [sessions.script, sessions.service]) expect(await group.get('a')).not.to.equal('first')
   })
 
   for (const kind of ['expire', 'expireByTag'] as const) {

@@ -57,7 +57,7 @@ const RARE: Record<string, Omit<Program, 'members'> & Partial<Program>> = {
     seed: 1663647249,
     lines: [['a', 'row(7)'], ['a', 'block'], ['a', 'removeByTag(0..11)'], ['a', 'row(7)']]
   },
-  "a newcomer's overdue set does not outlast a later set during its handshake": {
+  "a newcomer's overdue set outlasts a later set only until the two members have met": {
     limits: {},
     setup: { ...SETUP, kind: 'load', hasTags: false, copies: 1, isEndless: true, options: { maxWriteWait: 12 } },
     members: 1,

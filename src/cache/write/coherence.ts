@@ -110,7 +110,7 @@ export class Coherence {
     const owner = new SetOwner(ports, { removalLog, applier, broadcaster, fills, notices, requests })
     const gate: SetGate = this.#gate =
       new SetGate(ports, { removalLog, flightLog: bars.dependents.log, applier, own: open, owner, catchUp, fence })
-    const completer = this.#completer = new Completer(ports, broadcaster, bars, fence)
+    const completer = this.#completer = new Completer(ports, broadcaster, fence)
     const calls = this.calls = new WriteCalls(ports, completer.early)
     const setter = new Setter(ports, { broadcaster, completer, gate, requests })
     this.toucher =

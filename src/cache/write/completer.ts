@@ -14,7 +14,6 @@ import { retry } from '../runtime/time/retry.ts'
 import { repetitionOf } from './broadcast/machine.ts'
 import { EarlyWrites } from './early-writes.ts'
 import { isAwaited, type Caller } from './write-calls.ts'
-import type { Bars } from './broadcast/bars.ts'
 import type { Broadcaster } from './broadcast/broadcaster.ts'
 import type { ReadFence } from './catch-up/read-fence.ts'
 import type { Ports } from './ports.ts'
@@ -35,11 +34,11 @@ export class Completer {
   /** Those of the broadcasts in progress, and of their repetitions. */
   readonly #tickets = new Set<Ticket>()
 
-  constructor (ports: Ports, broadcaster: Broadcaster, bars: Bars, fence: ReadFence) {
+  constructor (ports: Ports, broadcaster: Broadcaster, fence: ReadFence) {
     this.#ports = ports
     this.#broadcaster = broadcaster
     this.#fence = fence
-    this.early = new EarlyWrites(ports, bars, (frames, deadline) => this.afterResync(async () => {
+    this.early = new EarlyWrites(ports, (frames, deadline) => this.afterResync(async () => {
       const caller = { isWaiting: () => true, deadline, mayLeave: false, onStored: () => {} }
       await Promise.all(frames.map(frame => this.complete(frame, [caller], true)))
     }))

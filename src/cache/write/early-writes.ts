@@ -6,25 +6,21 @@
 import { InvalidationIncompleteError } from '../model/errors.ts'
 import { framesByKind } from '../rpc/wire/removal-frames.ts'
 import { whenSettled, within } from '../runtime/time/clock.ts'
-import { waitUntil } from '../runtime/time/wait.ts'
 import { INVALIDATION_TIMEOUT } from '../model/time-windows.ts'
 import type { Announced } from '../model/removal.ts'
-import type { Bars } from './broadcast/bars.ts'
 import type { Ports } from './ports.ts'
 
 type Repeat = (frames: ReadonlyArray<readonly Announced[]>, deadline: number) => Promise<void>
 
 export class EarlyWrites {
   readonly #ports: Ports
-  readonly #bars: Bars
   readonly #repeat: Repeat
   readonly #broadcasts: Array<{ removals: readonly Announced[], done: Promise<void> }> = []
   /** Shared by all writes of one search. */
   #repetition: { search: Promise<unknown>, done: Promise<void>, isOver: boolean } | undefined
 
-  constructor (ports: Ports, bars: Bars, repeat: Repeat) {
+  constructor (ports: Ports, repeat: Repeat) {
     this.#ports = ports
-    this.#bars = bars
     this.#repeat = repeat
   }
 
@@ -61,20 +57,16 @@ export class EarlyWrites {
    * Resolves when a set or a touch may go to the key's owner. Without this wait, a value is lost:
    * 1. This node knows no other, and stores the value itself.
    * 2. This node meets the cluster, and hears of an earlier set of the key, which drops the value.
-   * An overdue set loses its value too, so the wait takes at most half of `maxWriteWait`, unless this node is meeting
-   * another by then. That member's writes do not wait for this node yet, and would leave the value outdated.
+   * An overdue set loses its value too, so the wait takes at most half of `maxWriteWait`.
    *
    * @returns undefined if there is nothing to wait for. The promise never rejects
    */
   untilOwnersKnown (): Promise<void> | undefined {
     const { search, awake, maxWriteWait = Infinity } = this.#ports
     if (search?.ending !== undefined) void this.#repeatAfter(search.ending)
-    const repetition = this.#repetition
-    if (repetition?.isOver !== false) return undefined
+    if (this.#repetition?.isOver !== false) return undefined
     const patience = Math.min(maxWriteWait / 2, INVALIDATION_TIMEOUT)
-    return within(awake, patience, repetition.done.catch(() => {})).then(async () => {
-      await waitUntil(awake, INVALIDATION_TIMEOUT - patience, () => repetition.isOver || !this.#bars.isOverAll)
-    })
+    return within(awake, patience, this.#repetition.done.catch(() => {}))
   }
 
   #repeatAfter (search: Promise<Error | undefined>): Promise<void> {

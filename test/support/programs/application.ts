@@ -10,6 +10,7 @@ import { hasLoader, hasNoLoader, isMemoized, type Setup } from './setup.ts'
 import type {
   Group, GroupOptions, MemoizeOptions, Memoized, MemoizedMany, SetOptions, StandaloneGroupcache
 } from '../../../src/index.ts'
+import type { InternalCache } from '../../../src/adapters/internals.ts'
 import type { Build } from './build.ts'
 import type { Classes } from './classes.ts'
 import type { Call, History, Result } from './history.ts'
@@ -205,7 +206,9 @@ export class Application {
 
   #beginRead (call: Call, transaction?: Transaction): Read {
     const lacksCode = this.setup.kind.startsWith('getOrSet') ? !this.#hasClosure : this.isScript
-    return this.history.beginRead(call, { transaction, lacksCode, process: this })
+    const { hasJoined, members } = this.cache as InternalCache
+    const searcher = hasJoined === false && members.length === 1 ? this : undefined
+    return this.history.beginRead(call, { transaction, lacksCode, process: this, searcher })
   }
 
   async #checked (getting: Promise<Result | undefined>): Promise<Result | undefined> {

@@ -133,7 +133,7 @@ export class History extends Timeline {
 
   // ---- reads ----
 
-  beginRead ({ call, release }: Call, reader: Pick<Read, 'transaction' | 'lacksCode' | 'process'>): Read {
+  beginRead ({ call, release }: Call, reader: Pick<Read, 'transaction' | 'lacksCode' | 'process' | 'searcher'>): Read {
     const process = this.ringChanges === 0 ? reader.process : undefined
     const read = { call, release, ...reader, process, begunAt: this.nextMoment(), time: this.time }
     for (const other of this.#openReads) if (other.call === call) this.#sharedReads.add(other).add(read)

@@ -73,10 +73,6 @@ export class Bars {
     return lift
   }
 
-  get isOverAll (): boolean {
-    return this.#overAll.size > 0
-  }
-
   /**
    * Whether a flight is barred, whatever tags its result has.
    * @param key - the key of a get. A load passes none, because bars over keys do not concern it: it reads the database,
@@ -84,7 +80,7 @@ export class Bars {
    */
   isOver (group: string, key?: string): boolean {
     const ofKey = key === undefined ? undefined : this.#byKey.get(key)
-    return this.isOverAll || ofKey?.some(({ removal }) => removal.group === group) === true
+    return this.#overAll.size > 0 || ofKey?.some(({ removal }) => removal.group === group) === true
   }
 
   /** Whether a bar may cover a value of a key, of which the tags are unknown. */
