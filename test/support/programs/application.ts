@@ -10,7 +10,6 @@ import { hasLoader, hasNoLoader, isMemoized, type Setup } from './setup.ts'
 import type {
   Group, GroupOptions, MemoizeOptions, Memoized, MemoizedMany, SetOptions, StandaloneGroupcache
 } from '../../../src/index.ts'
-import type { InternalCache } from '../../../src/adapters/internals.ts'
 import type { Build } from './build.ts'
 import type { Classes } from './classes.ts'
 import type { Call, History, Result } from './history.ts'
@@ -206,8 +205,8 @@ export class Application {
 
   #beginRead (call: Call, transaction?: Transaction): Read {
     const lacksCode = this.setup.kind.startsWith('getOrSet') ? !this.#hasClosure : this.isScript
-    const { hasJoined, members } = this.cache as InternalCache
-    const searcher = hasJoined === false && members.length === 1 ? this : undefined
+    const { search } = (this.cache as unknown as { parts: { search: { isOver: boolean } } }).parts
+    const searcher = search.isOver ? undefined : this
     return this.history.beginRead(call, { transaction, lacksCode, process: this, searcher })
   }
 

@@ -90,7 +90,7 @@ export interface Read {
   readonly transaction: Transaction | undefined
   /** The reader's process. Undefined while keys change owners, when it may not see its own incomplete writes. */
   readonly process: object | undefined
-  /** The reader's process, if it is in its first search and has met nobody. It serves its own overdue sets then. */
+  /** The reader's process, if it is in its first search. It may serve the overdue sets of such processes then. */
   readonly searcher: object | undefined
   readonly begunAt: number
   readonly time: number
@@ -118,9 +118,9 @@ export const EVERYTHING = '*'
 export function faultOfResult (read: Read, value: Value, writes: readonly Write[], staleFor = 0): string | undefined {
   if (value.call !== read.call) return `the value of ${value.call}`
   const ownWrites = read.transaction?.writes.filter(write => write.calledAt < read.begunAt) ?? []
-  const isOfSearcher = read.searcher !== undefined && sourcesOf(value).some(({ setBy }) => setBy === read.searcher)
+  const isEarlySet = read.searcher !== undefined && sourcesOf(value).some(({ setBy }) => setBy !== undefined)
   const resolved = writes.filter(write =>
-    write.resolvedAt < read.begunAt && (!isOfSearcher || write.process === read.searcher))
+    write.resolvedAt < read.begunAt && (!isEarlySet || write.process === read.searcher))
   const ownOverdue = writes.filter(write =>
     write.process === read.process && (write.overdueAt ?? Infinity) < read.begunAt)
   const removes = (write: Write): boolean => write.isExpiry !== true || staleFor === 0
