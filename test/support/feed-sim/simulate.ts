@@ -106,7 +106,7 @@ export function simulateHandOver (seed: number): Promise<Outcome> {
   })
 }
 
-/** A large fleet stops a listener, and then gets no proofs. Neither may have a process ask all others again and again. */
+/** A large fleet stops its listeners, and then gets no proofs. No process may keep asking all others. */
 export function simulateLargeFleet (seed: number): Promise<Outcome> {
   return simulate(seed, async fleet => {
     const { world, server } = fleet
