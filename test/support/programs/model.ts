@@ -118,7 +118,8 @@ export const EVERYTHING = '*'
 export function faultOfResult (read: Read, value: Value, writes: readonly Write[], staleFor = 0): string | undefined {
   if (value.call !== read.call) return `the value of ${value.call}`
   const ownWrites = read.transaction?.writes.filter(write => write.calledAt < read.begunAt) ?? []
-  const isEarlySet = read.searcher !== undefined && sourcesOf(value).some(({ setBy }) => setBy !== undefined)
+  const isEarlySet = read.searcher !== undefined && sourcesOf(value).some(({ setBy, call }) =>
+    writes.some(write => write.process === setBy && write.sets === call && write.overdueAt !== undefined))
   const resolved = writes.filter(write =>
     write.resolvedAt < read.begunAt && (!isEarlySet || write.process === read.searcher))
   const ownOverdue = writes.filter(write =>
