@@ -53,7 +53,6 @@ implements Omit<Group<V>, 'getOrSet' | 'claim'> {
     return this.#state
   }
 
-  /** For adapters; see adapters/internals.ts. */
   get name (): string {
     return this.#state.name
   }
