@@ -16,7 +16,7 @@ interface ListIndex {
   add (id: number, tags: ReturnType<ListIndex['prepare']>): void
   delete (id: number): void
   has (id: number, tag: string): boolean
-  slotsOf (tag: string): number[]
+  slotsOf (tag: string): readonly number[]
 }
 
 interface SharedBundle {

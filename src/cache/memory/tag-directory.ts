@@ -49,6 +49,8 @@ export class TagDirectory<Group> {
   readonly #byNumber = new Map<number, Group>()
   readonly #matchingAll = new Set<Group>()
   readonly #unlisted = new Set<Group>()
+  /** The groups of both sets, which are found for every tag. */
+  #everywhere: readonly Group[] = []
   #lastNumber = EMPTY
 
   open (group: Group): TagListing {
@@ -61,7 +63,7 @@ export class TagDirectory<Group> {
       number = EMPTY
       size = 0
       isUnlisted = false
-      this.#unlisted.delete(group)
+      this.#setIn(this.#unlisted, group, false)
       this.#shrink()
     }
     return {
@@ -72,20 +74,20 @@ export class TagDirectory<Group> {
         if (++size < UNLISTED.from || this.#unlisted.size === UNLISTED.groups) return
         clear()
         isUnlisted = true
-        this.#unlisted.add(group)
+        this.#setIn(this.#unlisted, group, true)
       },
       delete: hash => { if (!isUnlisted && this.#delete(hash, number)) size-- },
       clear,
-      matchAll: () => { this.#matchingAll.add(group) },
+      matchAll: () => { this.#setIn(this.#matchingAll, group, true) },
       close: () => {
         clear()
-        this.#matchingAll.delete(group)
+        this.#setIn(this.#matchingAll, group, false)
       }
     }
   }
 
   /** The groups that may have one of some tags. Their order does not depend on the secret of {@link bucketOf}. */
-  groupsWith (tags: readonly string[]): Group[] {
+  groupsWith (tags: readonly string[]): readonly Group[] {
     const cells = this.#cells
     const numbers: number[] = []
     for (const tag of tags) {
@@ -94,9 +96,8 @@ export class TagDirectory<Group> {
         if (cells[at + HASH] === hash) numbers.push(cells[at + NUMBER] as number)
       }
     }
-    const groups: Group[] = []
-    for (const group of this.#matchingAll) groups.push(group)
-    for (const group of this.#unlisted) if (!this.#matchingAll.has(group)) groups.push(group)
+    if (numbers.length === 0) return this.#everywhere
+    const groups = this.#everywhere.slice()
     if (numbers.length > 1) numbers.sort((a, b) => a - b)
     let previous = EMPTY
     for (const number of numbers) {
@@ -105,6 +106,13 @@ export class TagDirectory<Group> {
       previous = number
     }
     return groups
+  }
+
+  #setIn (groups: Set<Group>, group: Group, isIn: boolean): void {
+    if (groups.has(group) === isIn) return
+    if (isIn) groups.add(group)
+    else groups.delete(group)
+    this.#everywhere = [...this.#matchingAll.union(this.#unlisted)]
   }
 
   #register (group: Group): number {

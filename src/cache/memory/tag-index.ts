@@ -16,6 +16,7 @@ import { grown } from './grown.ts'
 import type { TagListing } from './tag-directory.ts'
 
 export const NO_TAGS: readonly string[] = []
+const NO_SLOTS: readonly number[] = []
 
 // the fields of a posting
 const HASH = 0
@@ -154,19 +155,20 @@ export class TagIndex {
   }
 
   /** The entries that have a tag other than a version. Those that have it in no bundle come first, oldest first. */
-  slotsOf (tag: string): number[] {
+  slotsOf (tag: string): readonly number[] {
     const inBundles = this.#bundles?.slotsOf(tag)
     const loose = this.#looseSlotsOf(tag)
     return inBundles === undefined || inBundles.length === 0 ? loose : [...new Set(loose.concat(inBundles))]
   }
 
-  #looseSlotsOf (tag: string): number[] {
-    const slots: number[] = []
-    if (this.size === 0) return slots
-    const cells = this.#cells
+  #looseSlotsOf (tag: string): readonly number[] {
     const hash = hashOfTag(tag)
+    const first = this.#firstWith(hash)
+    if (first === 0) return NO_SLOTS
+    const cells = this.#cells
+    const slots: number[] = []
     let checked = 0
-    for (let at = this.#buckets[this.#bucketOf(hash)] as number; at !== 0; at = cells[at * WIDTH + NEXT] as number) {
+    for (let at = first; at !== 0; at = cells[at * WIDTH + NEXT] as number) {
       const slot = cells[at * WIDTH + SLOT] as number
       if (cells[at * WIDTH + HASH] === hash && slot !== checked && this.#hasLoose(checked = slot, tag)) slots.push(slot)
     }

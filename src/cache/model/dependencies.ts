@@ -28,8 +28,8 @@ export const SEPARATOR = `${MARK}|`
 /** Where the group's id ends in a dependency. */
 const GROUP_END = 8
 const MAX_KNOWN_GROUPS = 16_384
-/** Families share this many dependencies, so all of them fit into one value. */
-const FAMILIES = 512
+/** Families share these dependencies, so all of them fit into one value. */
+const FAMILIES = Array.from({ length: 512 }, (_, family) => `${MARK}f${family}`)
 /** A tag up to its last separator before any digit; else the letters before its first digit. */
 const FAMILY = /^\D*[^\p{L}\p{N}]|^\D*(?=\d)/u
 
@@ -89,7 +89,7 @@ export function groupDependency (id: string): string {
 
 /** Stands for all tags that the same template makes, as `product:` does for `product:7`. */
 export function familyDependency (tag: string): string {
-  return `${MARK}f${hash32(FAMILY.exec(tag)?.[0] ?? '') % FAMILIES}`
+  return FAMILIES[hash32(FAMILY.exec(tag)?.[0] ?? '') % FAMILIES.length] as string
 }
 
 /** In digits, so that all of them have one {@link familyDependency}. */

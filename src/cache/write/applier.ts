@@ -91,11 +91,18 @@ export class Applier {
       return group === undefined ? [] : [group]
     }
     switch (removal.kind) {
-      case 'tag':
-        return this.#dependents.tags.groupsWith(coveredTags(removal)).map(({ name }) => groups.get(name))
-          .filter(group => group !== undefined)
+      case 'tag': return this.#groupsWith(coveredTags(removal))
       case 'keys': case 'all': return groups.values()
     }
+  }
+
+  #groupsWith (tags: readonly string[]): InvalidatedGroup[] {
+    const found: InvalidatedGroup[] = []
+    for (const { name } of this.#dependents.tags.groupsWith(tags)) {
+      const group = this.#ports.groups.get(name)
+      if (group !== undefined) found.push(group)
+    }
+    return found
   }
 
   /**

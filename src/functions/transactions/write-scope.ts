@@ -13,7 +13,7 @@ import { messageOf, notStarted } from '../../cache/model/errors.ts'
 import { canonicalKey } from '../keys/spellings.ts'
 import { functionOption, isValidKey, optionsObject } from '../../cache/model/validation.ts'
 import {
-  EVERY_GROUP, distinctRemovals, idOf, isExpiry, isKeyRemoval, removedSources, type Removal
+  EVERY_GROUP, distinctRemovals, idOf, isExpiry, isKeyRemoval, removedSources, type KeyRemoval, type Removal
 } from '../../cache/model/removal.ts'
 import { sparing } from '../../cache/model/variants.ts'
 import { OwnStorage } from '../../cache/runtime/async/async-stores.ts'
@@ -59,12 +59,18 @@ interface WriteHost {
 /** How many values the end of a scope looks up at a time. */
 const MAX_LOOK_UPS = 1_000
 
-interface Scope {
+/** The writes that were made in a scope. */
+interface Records {
   readonly due: Map<string, Due>
   /** What the scope has removed or set, in the names of {@link removedSources}. */
   readonly sources: Set<string>
   /** The sets of keys that the scope has not removed since, by the dependency on their canonical spelling. */
   readonly sets: Map<string, Due>
+}
+
+interface Scope {
+  /** Undefined until the first write, and after the end: a timer that was set inside keeps the scope alive. */
+  records: Records | undefined
   /** The number of late removals before the scope began. */
   readonly since: number
   /** The enclosing scope. */
@@ -165,8 +171,8 @@ export class WriteScopes {
   hasSet (group: string, key: string, bytes: Uint8Array): boolean {
     const own = [key, canonicalKey(key)].map(each => keyDependency(group, each))
     for (let scope = this.#current; scope !== undefined; scope = scope.outer) {
-      const { sets } = scope
-      const set = own.map(dependency => sets.get(dependency)).find(due => due?.key === key)
+      const sets = scope.records?.sets
+      const set = own.map(dependency => sets?.get(dependency)).find(due => due?.key === key)
       if (set !== undefined) return set.digest === digestOf(bytes)
       if (namesAny(scope, [...own, groupDependency(groupId(group))])) return false
     }
@@ -219,7 +225,7 @@ export class WriteScopes {
 
   #beginScope (): Scope {
     const outer = this.#nearestOpen(this.#current)
-    const scope: Scope = { due: new Map(), sources: new Set(), sets: new Map(), since: this.#late.count, outer }
+    const scope: Scope = { records: undefined, since: this.#late.count, outer }
     this.#open.add(scope)
     this.#budget.bytes += COST.scope
     return scope
@@ -227,7 +233,8 @@ export class WriteScopes {
 
   /** Runs in the context of the scope's caller. @throws the first failure, once all removals have ended */
   #endScope (scope: Scope, own: readonly Removal[], hasFailed: boolean): Promise<void> {
-    const all = [...scope.due.values()]
+    const { records } = scope
+    const all = records === undefined ? [] : [...records.due.values()]
     for (const removal of own) all.push({ removal })
     const due: Removal[] = []
     const besideResults: Due[] = []
@@ -236,14 +243,15 @@ export class WriteScopes {
       else if (each.isCall === true || this.#canSpare(each)) besideResults.push(each)
     }
     // a value without a version may be a result too, but never that of a call
-    const sets = hasFailed ? [] : [...scope.sets.values()].filter(due => due.isSet === true && due.isCall !== true)
+    const sets = hasFailed || records === undefined
+      ? []
+      : [...records.sets.values()].filter(due => due.isSet === true && due.isCall !== true)
     this.#open.delete(scope)
     // a Set finds its first entry only after skipping the deleted ones
     const late = this.#late.count === scope.since
       ? []
       : this.#late.take(scope.since, this.#open.values().next().value?.since)
-    // a timer that was set inside keeps the scope alive
-    for (const each of [scope.due, scope.sources, scope.sets]) each.clear()
+    scope.records = undefined
     scope.outer = this.#nearestOpen(scope.outer)
     this.#budget.bytes -= COST.scope
     // for the scope around a failed one, its sets have become removals
@@ -282,29 +290,32 @@ export class WriteScopes {
 
 /** A set drops the earlier removals of its key, in any spelling. To repeat them would reverse the calls' order. */
 function putDue (scope: Scope, due: Due): void {
+  const records = (scope.records ??= { due: new Map(), sources: new Set(), sets: new Map() })
   const { removal, isSet } = due
   for (const part of isSet === true ? partsOf(removal) : []) {
-    for (const each of [part, { ...part, isExpiry: true } as Removal]) scope.due.delete(idOf(each))
+    for (const each of [part, { ...part, isExpiry: true } as Removal]) records.due.delete(idOf(each))
   }
-  scope.due.set(idOf(removal), due)
+  records.due.set(idOf(removal), due)
   switch (removal.kind) {
     case 'tag':
       // a value with other tags counts as written anyway
-      if (isScope(removal.tag)) scope.sources.add(removal.tag)
+      if (isScope(removal.tag)) records.sources.add(removal.tag)
       return
     case 'all':
-      scope.sources.add(groupDependency(groupId(removal.group)))
-      return scope.sets.clear()
+      records.sources.add(groupDependency(groupId(removal.group)))
+      return records.sets.clear()
     case 'keys':
       for (const source of removedSources(removal)) {
-        scope.sources.add(source)
-        scope.sets.delete(source)
+        records.sources.add(source)
+        records.sets.delete(source)
       }
-      if (isSet === true) scope.sets.set(keyDependency(removal.group, removal.keys[0] as string), due)
+      if (isSet === true) records.sets.set(keyDependency(removal.group, removal.keys[0] as string), due)
   }
 }
 
-function namesAny ({ sources }: Scope, dependencies: readonly string[]): boolean {
+function namesAny ({ records }: Scope, dependencies: readonly string[]): boolean {
+  if (records === undefined) return false
+  const { sources } = records
   return sources.has(groupDependency(groupId(EVERY_GROUP))) || dependencies.some(each => sources.has(each))
 }
 
@@ -327,15 +338,14 @@ function partsOf (removal: Removal): Removal[] {
 }
 
 /** Joins such parts into the arguments for ClusterWriter.remove: the keys of each group, and all tags and groups. */
-function mergeParts (parts: readonly Removal[]): Removal[][] {
-  const keys = new Map<string, Removal & { keys: string[] }>()
-  const others: Removal[] = []
-  for (const part of distinctRemovals(parts)) {
-    if (!isKeyRemoval(part)) others.push(part)
-    else keys.getOrInsert(`${isExpiry(part)} ${part.group}`, { ...part, keys: [] }).keys.push(...part.keys)
+function mergeParts (all: readonly Removal[]): Removal[][] {
+  const parts = distinctRemovals(all)
+  const others = parts.filter(part => !isKeyRemoval(part))
+  const lists: Removal[][] = others.length > 0 ? [others] : []
+  if (others.length === parts.length) return lists
+  for (const same of Map.groupBy(parts.filter(isKeyRemoval), part => `${isExpiry(part)} ${part.group}`).values()) {
+    lists.push([{ ...same[0] as KeyRemoval, keys: same.flatMap(({ keys }) => keys) }])
   }
-  const lists = others.length > 0 ? [others] : []
-  for (const removal of keys.values()) lists.push([removal])
   return lists
 }
 

@@ -4,13 +4,13 @@
 
 import { ANY_TAG } from '../../model/reserved-tags.ts'
 import { Dependents } from '../dependents.ts'
-import { isKeyRemoval, type Announced } from '../../model/removal.ts'
+import { isKeyRemoval, type Announced, type KeyRemoval } from '../../model/removal.ts'
 
 export class Bars {
   /** Each bar also covers the values that were built from what it names. */
   readonly dependents = new Dependents()
-  /** The bars of tags and groups. Flights find them in flight-log.ts. */
-  readonly #wide = new Set<Announced>()
+  /** The bars of tags and groups, in the lists that were raised together. Flights find them in flight-log.ts. */
+  readonly #wide = new Set<readonly Announced[]>()
   /**
    * The barred removals of keys, by key. There may be thousands of bars, since each set has its own at the owner, but
    * one key has few.
@@ -24,28 +24,29 @@ export class Bars {
    */
   all (key?: string): Announced[] {
     const ofKeys = key === undefined ? [...this.#byKey.values()].flat() : this.#byKey.get(key)
-    return [...this.#wide, ...new Set(ofKeys)]
+    return [...[...this.#wide].flat(), ...new Set(ofKeys)]
   }
 
   /** @returns a function that lifts the bar; for keys, optionally only from the values that were built from them */
   raise (removals: readonly Announced[]): (part?: 'dependents') => void {
+    const wide = removals.filter(({ removal }) => !isKeyRemoval(removal))
+    if (wide.length > 0) this.#wide.add(wide)
     const lifts: Array<() => void> = []
     // copies, because one removal may have several bars
-    const copies: Announced[] = []
+    const copies: Array<Announced & { removal: KeyRemoval }> = []
     for (const { ticket, removal } of removals) {
-      const copy = { ticket, removal }
-      copies.push(copy)
-      if (isKeyRemoval(removal)) for (const key of removal.keys) this.#addToKey(key, copy)
-      else this.#wide.add(copy)
+      if (isKeyRemoval(removal)) {
+        const copy = { ticket, removal }
+        copies.push(copy)
+        for (const key of removal.keys) this.#addToKey(key, copy)
+      }
       lifts.push(this.dependents.log.raise(removal))
     }
     return part => {
       for (const lift of lifts.splice(0)) lift()
       if (part === 'dependents') return
-      for (const copy of copies.splice(0)) {
-        if (isKeyRemoval(copy.removal)) for (const key of copy.removal.keys) this.#deleteFromKey(key, copy)
-        else this.#wide.delete(copy)
-      }
+      this.#wide.delete(wide)
+      for (const copy of copies.splice(0)) for (const key of copy.removal.keys) this.#deleteFromKey(key, copy)
     }
   }
 

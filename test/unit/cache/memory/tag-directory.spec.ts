@@ -35,7 +35,7 @@ describe('the directory of tags', () => {
       for (let i = 0; i < 500; i++) step(storedShare)
       const held = groups.map(({ name, tagsByKey }) => ({ name, tags: new Set([...tagsByKey.values()].flat()) }))
       const expected = TAGS.map(tag => held.filter(({ tags }) => tags.has(tag)).map(({ name }) => name))
-      expect(TAGS.map(tag => directory.groupsWith([tag]).sort())).to.deep.equal(expected)
+      expect(TAGS.map(tag => directory.groupsWith([tag]).toSorted())).to.deep.equal(expected)
       expect(directory.size).to.equal(expected.flat().length)
     }
   })
