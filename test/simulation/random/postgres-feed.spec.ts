@@ -28,7 +28,7 @@ describe('the simulation of a PostgreSQL feed', function () {
     })
   }
 
-  it('sends few questions in a large fleet, also during a hand-over and without a proof', async () => {
+  it('sends few messages in a large fleet: with many commits, during a hand-over, and without a proof', async () => {
     const { violations, trace } = await simulateLargeFleet(SEED)
     expect(violations, [`SEED=${SEED}`, ...trace].join('\n')).to.deep.equal([])
   })

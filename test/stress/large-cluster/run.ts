@@ -135,10 +135,13 @@ try {
     await sleep(POLL_INTERVAL)
     return await workers[0]?.call('ownerCount') === size
   }, { timeout: CONNECTED_WITHIN, what: 'all members own keys' })
+  console.log(`all own keys after ${secondsSince(startedAt)} s`)
   await startReads(workers)
+  console.log(`all read after ${secondsSince(startedAt)} s`)
   feed?.beginCommits(count('commits'))
   sampling = setInterval(() => { void feed?.sample(workers[0] as WorkerProcess) }, WRITE_INTERVAL)
   await updates.keepUp(workers, phase, WRITE_INTERVAL)
+  if (feed !== undefined) console.log(`before the replacement, ${feed.summary}`)
   const replacedAt = performance.now()
   await replaceOne()
   console.log(`one replaced in ${secondsSince(replacedAt)} s; seed ${SEED}`)

@@ -167,6 +167,7 @@ export class SimProcess implements Host, FeedCluster {
   }
 
   remove (tags: readonly string[]): Promise<void> {
+    this.#surroundings.world.removals++
     return this.#broadcast(() => { this.#surroundings.results.remove(tags) })
   }
 

@@ -18,6 +18,8 @@ const MAX_TAKE_OVER_TIME = 500 + 4 * MAX_LATENCY
 const LARGE_FLEET = 30
 /** The questions of one process in a second. Asking all others in each tick would take 58. */
 const MAX_QUESTION_RATE = 20
+/** The removals in a second: one for each 29 ms, and a few for the marks. */
+const MAX_REMOVAL_RATE = 40
 
 const PROCESS_FAULTS: Record<string, (fleet: Fleet, process: SimProcess) => void> = {
   'is killed': (_fleet, process) => { process.kill() },
@@ -106,7 +108,10 @@ export function simulateHandOver (seed: number): Promise<Outcome> {
   })
 }
 
-/** A large fleet stops its listeners, and then gets no proofs. No process may keep asking all others. */
+/**
+ * A large fleet gets a commit each millisecond, stops its listeners, and then gets no proofs. No process may keep
+ * sending to all others.
+ */
 export function simulateLargeFleet (seed: number): Promise<Outcome> {
   return simulate(seed, async fleet => {
     const { world, server } = fleet
@@ -118,6 +123,15 @@ export function simulateLargeFleet (seed: number): Promise<Outcome> {
     }
     while (fleet.processes.size < LARGE_FLEET) fleet.join()
     await world.run(3_000)
+    await fleet.checkSettled()
+
+    fleet.hasSlowCommits = false
+    world.removals = 0
+    for (let ms = 0; ms < 1_000; ms++) {
+      server.update(ms % ROWS, 0, 0)
+      await world.run(1)
+    }
+    if (world.removals > MAX_REMOVAL_RATE) world.violate(`the listeners send ${world.removals} removals a second`)
     await fleet.checkSettled()
 
     // the slots of the successors wait for this transaction

@@ -14,6 +14,8 @@ export class World {
   readonly violations: string[] = []
   /** How many questions the followers have sent each other. */
   questions = 0
+  /** The removals that listeners have begun. */
+  removals = 0
 
   constructor (seed: number) {
     this.random = seeded(seed)

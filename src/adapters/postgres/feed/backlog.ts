@@ -43,6 +43,11 @@ export class CommitBacklog {
     return this.#segments.reduce((sum, { xids }) => sum + xids.length, 0) > MAX_COMMITS
   }
 
+  /** Whether there are commits, and no mark among them, for which a proof would be waiting. */
+  get hasCommitsWithoutMark (): boolean {
+    return this.#segments[0]?.endsWithMark === false
+  }
+
   /** Call this when the stream begins, and when the catalog changes. @param position - undefined until it is known */
   startAt (position: Position | undefined): void {
     this.#start = position

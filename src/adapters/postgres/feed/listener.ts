@@ -1,8 +1,8 @@
-// One stream of the log, from the creation of its slot to its end. As the leader, a listener removes each change at
-// once. As the standby, it keeps the changes until a proof covers them, or until a member asks it for a proof.
+// One stream of the log, from the creation of its slot to its end. As the leader, a listener removes the changes as
+// they come. As the standby, it keeps them until a proof covers them, or until a member asks it for a proof.
 
 import { messageOf } from '../../../cache/model/errors.ts'
-import { oncePerTick, pause, within } from '../../../cache/runtime/time/clock.ts'
+import { oncePerTick, pause, within, type Timer } from '../../../cache/runtime/time/clock.ts'
 import { FeedSetupError } from '../errors.ts'
 import { tagsOfOtherColumns, tagsOfRow, type LoggedRow } from '../schema/row-tags.ts'
 import { CommitBacklog, type CommitBatch } from './backlog.ts'
@@ -24,6 +24,11 @@ const MAX_CATALOG_AGE = 2 * TICK
 const MAX_SILENT_TICKS = 20
 /** The next batch gathers until a removal is complete, or for this long: a frozen member delays it by seconds. */
 const MAX_GATHER_TIME = 20
+/**
+ * Batches begin so many milliseconds apart for each other member, unless a mark waits. A removal sends a message to
+ * each, so a busy database would otherwise keep the leader of a large cluster sending all the time.
+ */
+const SPACING = 1
 const MAX_POLL_INTERVAL = 100
 
 export interface ListenerEvents {
@@ -55,6 +60,8 @@ export class Listener implements StreamReceiver {
   #isRemoving = false
   /** Resolves when all batches so far are removed. */
   #removals: Promise<void> = Promise.resolve()
+  #nextBatchAt = -Infinity
+  #batchTimer: Timer | undefined
   #leadsUntil = -Infinity
   #silentTicks = 0
 
@@ -123,6 +130,7 @@ export class Listener implements StreamReceiver {
 
   close (): Promise<void> {
     this.#isClosed = true
+    this.#context.clock.clearTimeout(this.#batchTimer)
     this.#marks.rejectAll(new Error('the stream has ended'))
     return this.#stream.close()
   }
@@ -190,7 +198,13 @@ export class Listener implements StreamReceiver {
 
   async #removeBatches (): Promise<void> {
     const { cluster, clock, database } = this.#context
+    clock.clearTimeout(this.#batchTimer)
     while (this.isStreaming && (this.isLeading || this.#marks.isAnyOpen)) {
+      const wait = this.#nextBatchAt - clock.now()
+      if (wait > 0 && this.#backlog.hasCommitsWithoutMark) {
+        this.#batchTimer = clock.setTimeout(this.#removeSoon, wait)
+        break
+      }
       const batch = this.#backlog.take()
       if (batch === undefined) break
       // The log is sent before a query sees its commit. A removal at that time would let a reload cache the old row.
@@ -201,7 +215,9 @@ export class Listener implements StreamReceiver {
         this.#marks.onRemoved(this.#backlog.removedUpTo)
       })
       this.#removals.catch(this.#fail)
-      if (removal !== undefined) await within(clock, MAX_GATHER_TIME, removal)
+      if (removal === undefined) continue
+      this.#nextBatchAt = clock.now() + SPACING * (cluster.members().length - 1)
+      await within(clock, MAX_GATHER_TIME, removal)
     }
     this.#isRemoving = false
   }
