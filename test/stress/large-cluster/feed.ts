@@ -1,5 +1,6 @@
 // The feed of PostgreSQL in a large cluster: a server, steady commits to it, and what the members report of it.
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { postgresBinaries } from '../../../scripts/private-postgres.ts'
 import { Servers, type TestDatabase } from '../../support/postgres/servers.ts'
 import type { WorkerProcess } from '../../support/worker-process.ts'
@@ -48,13 +49,18 @@ export class LargeFeed {
     return `${rate} commits a second: median lag ${lags[lags.length >> 1]} ms, greatest ${lags.at(-1)} ms`
   }
 
-  /** Each commit changes one row. */
-  beginCommits (perSecond: number): void {
+  /**
+   * Each commit changes one row. Resolves at the full rate, where the summary begins.
+   * @param ramp - the rate rises for so many milliseconds, because all members compile the code of removals meanwhile
+   */
+  async beginCommits (perSecond: number, ramp: number): Promise<void> {
+    const begunAt = performance.now()
     let due = 0
     let pending = 0
-    this.#startedAt = performance.now()
     this.#timer = setInterval(() => {
-      for (; due < (performance.now() - this.#startedAt) * perSecond / 1_000; due++) {
+      const elapsed = performance.now() - begunAt
+      const atFullRate = elapsed < ramp ? elapsed ** 2 / (2 * ramp) : elapsed - ramp / 2
+      for (; due < atFullRate * perSecond / 1_000; due++) {
         if (pending >= MAX_PENDING) continue
         pending++
         this.#database.setPrice(1 + due % ROWS, due)
@@ -62,6 +68,9 @@ export class LargeFeed {
           .finally(() => { pending-- })
       }
     }, COMMIT_INTERVAL)
+    await sleep(ramp)
+    this.#startedAt = performance.now()
+    this.#commits = 0
   }
 
   /** Notes the lag at a member, and whether its feed has lapsed. */

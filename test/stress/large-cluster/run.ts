@@ -25,6 +25,8 @@ const WRITE_INTERVAL = 1_000
 const POLL_INTERVAL = 100
 /** The processes begin to read one by one, because each compiles the read path first. */
 const RAMP_INTERVAL = 400
+/** The commits reach their rate within this time for each member. */
+const COMMIT_RAMP = 1_000
 const CONNECTED_WITHIN = 180_000
 
 const { values } = parseArgs({
@@ -131,6 +133,7 @@ try {
     await grow(workers.length === 0 ? 1 : Math.min(atOnce, size - workers.length))
     console.log(`${workers.length} members after ${secondsSince(startedAt)} s, ${deaths().length} deaths`)
   }
+  await feed?.beginCommits(count('commits'), COMMIT_RAMP * size)
   await until(async () => {
     await sleep(POLL_INTERVAL)
     return await workers[0]?.call('ownerCount') === size
@@ -138,7 +141,6 @@ try {
   console.log(`all own keys after ${secondsSince(startedAt)} s`)
   await startReads(workers)
   console.log(`all read after ${secondsSince(startedAt)} s`)
-  feed?.beginCommits(count('commits'))
   sampling = setInterval(() => { void feed?.sample(workers[0] as WorkerProcess) }, WRITE_INTERVAL)
   await updates.keepUp(workers, phase, WRITE_INTERVAL)
   if (feed !== undefined) console.log(`before the replacement, ${feed.summary}`)
