@@ -1,11 +1,11 @@
-// Warnings about a group's loader, each emitted once per process and group.
+// Warnings about the loader or the function of a group, each emitted once per process and group.
 
 import { show } from '../../model/errors.ts'
 import { warnOnce } from '../../runtime/process/warnings.ts'
 
-/** @param problem - continues the sentence "the loader of group …" */
+/** @param problem - continues the sentence "a load of …" */
 export function warnOfLoader (code: string, group: string, problem: string): void {
-  warnOnce(code, `the loader of group ${show(group)} ${problem}`, group)
+  warnOnce(code, `a load of ${show(group)} ${problem}`, group)
 }
 
 /** @param source - the group of the read that has failed */
