@@ -13,6 +13,8 @@ import type { Server } from './server.ts'
 const SILENCE = 1_000
 /** A frozen member is declared dead after so long. Removals wait for it until then. */
 const DETECTION = 6_000
+/** The sender of a removal takes so long for the acknowledgement of each member. */
+const TIME_PER_MEMBER = 0.2
 
 export interface Surroundings {
   readonly world: World
@@ -186,7 +188,7 @@ export class SimProcess implements Host, FeedCluster {
       world.scheduler.after(world.latency(), () => {
         if (this.isGone) return
         apply()
-        world.scheduler.after(world.latency(), awaitAcknowledgements, this)
+        world.scheduler.after(world.latency() + TIME_PER_MEMBER * this.view.size, awaitAcknowledgements, this)
       })
     })
   }

@@ -18,7 +18,7 @@ const MAX_TAKE_OVER_TIME = 500 + 4 * MAX_LATENCY
 const LARGE_FLEET = 30
 /** The questions of one process in a second. Asking all others in each tick would take 58. */
 const MAX_QUESTION_RATE = 20
-/** The removals in a second: one for each 29 ms, and a few for the marks. */
+/** The removals in a second. One after the other, there would be about 80. */
 const MAX_REMOVAL_RATE = 40
 
 const PROCESS_FAULTS: Record<string, (fleet: Fleet, process: SimProcess) => void> = {

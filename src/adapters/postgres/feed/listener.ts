@@ -25,10 +25,10 @@ const MAX_SILENT_TICKS = 20
 /** The next batch gathers until a removal is complete, or for this long: a frozen member delays it by seconds. */
 const MAX_GATHER_TIME = 20
 /**
- * Batches begin so many milliseconds apart for each other member, unless a mark waits. A removal sends a message to
- * each, so a busy database would otherwise keep the leader of a large cluster sending all the time.
+ * After a removal that has taken `from` milliseconds or more, the next batch waits `factor` times as long, unless it
+ * has a mark. Each removal is a message to every member, so a busy database could overload a large or slow cluster.
  */
-const SPACING = 1
+const BACK_OFF = { from: 5, factor: 4, max: TICK }
 const MAX_POLL_INTERVAL = 100
 
 export interface ListenerEvents {
@@ -197,7 +197,7 @@ export class Listener implements StreamReceiver {
   })
 
   async #removeBatches (): Promise<void> {
-    const { cluster, clock, database } = this.#context
+    const { clock, database } = this.#context
     clock.clearTimeout(this.#batchTimer)
     while (this.isStreaming && (this.isLeading || this.#marks.isAnyOpen)) {
       const wait = this.#nextBatchAt - clock.now()
@@ -209,17 +209,23 @@ export class Listener implements StreamReceiver {
       if (batch === undefined) break
       // The log is sent before a query sees its commit. A removal at that time would let a reload cache the old row.
       await this.#poll(() => database.areVisible(batch), 'a commit is not visible yet, or a replica is behind')
-      const removal = batch.changes.isEmpty ? undefined : cluster.remove(this.#tagsOf(batch))
+      const removal = batch.changes.isEmpty ? undefined : this.#remove(batch)
       this.#removals = Promise.all([this.#removals, removal]).then(() => {
         this.#backlog.onRemoved(batch.position)
         this.#marks.onRemoved(this.#backlog.removedUpTo)
       })
       this.#removals.catch(this.#fail)
-      if (removal === undefined) continue
-      this.#nextBatchAt = clock.now() + SPACING * (cluster.members().length - 1)
-      await within(clock, MAX_GATHER_TIME, removal)
+      if (removal !== undefined) await within(clock, MAX_GATHER_TIME, removal)
     }
     this.#isRemoving = false
+  }
+
+  async #remove (batch: CommitBatch): Promise<void> {
+    const { cluster, clock } = this.#context
+    const begunAt = clock.now()
+    await cluster.remove(this.#tagsOf(batch))
+    const took = clock.now() - begunAt
+    if (took >= BACK_OFF.from) this.#nextBatchAt = clock.now() + Math.min(BACK_OFF.factor * took, BACK_OFF.max)
   }
 
   /**
