@@ -60,7 +60,7 @@ interface WriteHost {
 const MAX_LOOK_UPS = 1_000
 
 /** The writes that were made in a scope. */
-interface Records {
+interface ScopeWrites {
   readonly due: Map<string, Due>
   /** What the scope has removed or set, in the names of {@link removedSources}. */
   readonly sources: Set<string>
@@ -70,7 +70,7 @@ interface Records {
 
 interface Scope {
   /** Undefined until the first write, and after the end: a timer that was set inside keeps the scope alive. */
-  records: Records | undefined
+  records: ScopeWrites | undefined
   /** The number of late removals before the scope began. */
   readonly since: number
   /** The enclosing scope. */
