@@ -12,13 +12,6 @@ step () {
   printf '\n=== %s (%d s)\n' "$*" "$SECONDS"
   "$@" || failed+=("$*")
 }
-# Runs two commands side by side, one on each core.
-both () {
-  eval "$1" &
-  local first=$! result=0
-  eval "$2" || result=1
-  wait "$first" && return "$result"
-}
 
 missing=()
 # network namespaces and firewalls; the live page in a browser; our metrics and alert rules; PostgreSQL, its pooler and its certificate
@@ -38,11 +31,31 @@ fi
 npx --yes pnpm@12 --version || exit 1
 
 npm run build || exit 1
+
+# The simulations have virtual time, so they can use the CPU time that the specs leave while they wait.
+simulate () { nice -n 19 node scripts/simulate.mjs "$@" --from "$TEST_SEED" || { echo "failed: simulate $*"; result=1; }; }
+report=$(mktemp)
+(
+  result=0
+  simulate programs --count 300
+  simulate programs --search short --count 2000
+  simulate programs --search races --count 4
+  simulate coherence --count 400
+  simulate coherence --kind crashes --count 250
+  simulate membership --count 250
+  exit "$result"
+) > "$report" 2>&1 &
+simulating=$!
+simulations () {
+  local result=0
+  wait "$simulating" || result=1
+  cat "$report" && rm "$report"
+  return "$result"
+}
+
 step node scripts/test.mjs rest
-simulate () { node scripts/simulate.mjs "$@" --from "$TEST_SEED"; }
-step both 'node scripts/test.mjs single' 'simulate coherence --count 400'
-step both 'simulate coherence --kind crashes --count 250' 'simulate membership --count 250'
-step both 'simulate programs --count 300' 'simulate programs --search short --count 2000 && simulate programs --search races --count 4'
+step node scripts/test.mjs single
+step simulations
 step npm run demo -- --seconds 12
 
 printf '\nin %d s\n' "$SECONDS"
