@@ -103,6 +103,39 @@ describe('a value that is loaded during the first search', () => {
     await rows.twin.get(cluster.key('twin'))
     expect(cluster.loads).to.have.length(1)
   })
+
+  it('is cached once ready() has resolved, although a handshake was slow', async () => {
+    const { cluster, findService, script } = await setUp()
+    const rows = await cluster.group()
+    const key = cluster.key('script', 'service')
+    const answer = cluster.hold('service', 'script')
+    const finding = findService()
+    await sleep(1)
+    const reading = script.ready({ members: 1 }).then(async () => {
+      await rows.script.get(key)
+      await rows.script.get(key)
+    })
+    await sleep(200)
+    answer()
+    await Promise.all([finding, reading])
+    expect(cluster.loads).to.deep.equal([`script ${key}`])
+  })
+
+  it('is cached during a second handshake with a member', async () => {
+    const { cluster, source } = await setUp()
+    const rows = await cluster.group()
+    await cluster.add('twin', { discovery: slowSource().discovery })
+    const key = cluster.key('script', 'twin')
+    await sleep(500)
+    const answer = cluster.hold('twin', 'script')
+    const dialling = source.context().connect(String(cluster.member('twin').multiaddrs[0]).replace(/\/p2p\/.*/, ''))
+    await sleep(1)
+    await rows.script.get(key)
+    await rows.script.get(key)
+    answer()
+    await dialling
+    expect(cluster.loads).to.deep.equal([`script ${key}`])
+  })
 })
 
 describe('a write during the first search', () => {

@@ -21,6 +21,8 @@ export class OwnLease {
   #hasMetOwner = false
   /** This client has had a group while it had no lease. */
   #hasRunUnleased = false
+  /** The number of handshakes that keep this member from caching. */
+  #handshakes = 0
 
   constructor (context: CoreContext, coherence: Coherence) {
     this.#context = context
@@ -33,12 +35,20 @@ export class OwnLease {
    * 1. That member is busy, and its host accepts the connection.
    * 2. This member loads a row, and stores it.
    * 3. That member removes the row before it answers.
+   *
+   * @param peer - the id of the process at that address, if it is known. It may have dialled this member meanwhile
    */
-  readonly onHandshake = (ended: Promise<void>): void => {
+  readonly onHandshake = (ended: Promise<void>, peer: string | undefined): void => {
     const { search, groups } = this.#context
+    const { bars, catchUp } = this.#coherence
     const searching = search?.ending
-    if (searching === undefined) return
-    void Promise.race([ended, searching]).then(this.#coherence.bars.raiseOverAll())
+    if (searching === undefined || (peer !== undefined && catchUp.hasSyncedWith(peer))) return
+    const lift = bars.raiseOverAll()
+    this.#handshakes++
+    void Promise.race([ended, searching]).then(() => {
+      lift()
+      this.#handshakes--
+    })
     for (const group of groups.values()) group.detachAll()
   }
 
@@ -94,6 +104,8 @@ export class OwnLease {
     const { view, clock } = this.#context
     if (!await this.#untilConnected(SETTLE_PATIENCE)) return
     await waitUntil(clock, LEASE + SETTLE_PATIENCE, () => this.joining === undefined || !view.isOpen)
+    // members that start together dial each other, and this member's own handshake may be the slower one
+    await waitUntil(clock, SETTLE_PATIENCE, () => this.#handshakes === 0)
   }
 
   /**

@@ -28,7 +28,7 @@ interface AdmissionContext extends Pick<
 > {
   readonly refusal: Refusal
   /** Called when a host has accepted a connection. The promise resolves when its peer is admitted, or will not be. */
-  readonly onHandshake: (ended: Promise<void>) => void
+  readonly onHandshake: (ended: Promise<void>, peer: string | undefined) => void
 }
 
 interface AdmissionOptions extends SignalOptions {
@@ -185,7 +185,8 @@ export class Admission {
     let refusal: string | undefined
     const ended = Promise.withResolvers<void>()
     try {
-      connection = await dialler.connect(address, signal, () => { this.#node.onHandshake(ended.promise) })
+      const onAccepted = (): void => { this.#node.onHandshake(ended.promise, this.idOf(address)) }
+      connection = await dialler.connect(address, signal, onAccepted)
       // a service may stop while its node goes on: the exchange would wait for its next start
       this.#checkOpen()
       const { remotePeer } = connection
