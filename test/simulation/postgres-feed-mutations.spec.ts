@@ -7,7 +7,9 @@ import { ListenerHost } from '../../src/adapters/postgres/feed/listener-host.ts'
 import { Roles } from '../../src/adapters/postgres/feed/roles.ts'
 import { Connection } from '../support/feed-sim/connection.ts'
 import { SimProcess } from '../support/feed-sim/process.ts'
-import { simulateOverlappingFaults, simulateSingleFaults, type Outcome } from '../support/feed-sim/simulate.ts'
+import {
+  simulateOverlappingFaults, simulateSingleFaults, simulateSlowCluster, type Outcome
+} from '../support/feed-sim/simulate.ts'
 import { nothing, patch } from '../support/patch.ts'
 
 interface Mutation {
@@ -56,6 +58,20 @@ const MUTATIONS: Record<string, Mutation> = {
     apply: () => patch(ListenerHost, 'hear', () => nothing),
     simulate: simulateSingleFaults,
     violates: /all results are lost/
+  },
+  'a slow leader counts as stalled': {
+    apply: () => patch(SimProcess, 'whenStalled', original => function (this: SimProcess, member, delay, onStall) {
+      return original.call(this, { ...member, name: 'nobody' }, delay, onStall)
+    }),
+    simulate: simulateSlowCluster,
+    violates: /2 listeners remove/
+  },
+  'a mark waits for the back-off': {
+    apply: () => patch(CommitBacklog, 'add', original => function (this: CommitBacklog, position, xid, changes) {
+      original.call(this, position, xid, changes, false)
+    }),
+    simulate: simulateSlowCluster,
+    violates: /sync of .* takes/
   }
 }
 

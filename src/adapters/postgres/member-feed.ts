@@ -112,6 +112,7 @@ export class MemberFeed implements Feed {
     const cluster: FeedCluster = {
       members: () => cache.members,
       ask: (member, question) => host.ask(member, this.id, question, maxLag),
+      whenStalled: host.whenStalled,
       remove: tags => outside(() => cache.removeByTag(tags)),
       expire: tag => host.expireByTag(tag)
     }

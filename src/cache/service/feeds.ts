@@ -13,7 +13,7 @@ const CHANNEL = 'groupcache:feeds'
 interface FeedRequest { readonly id: string, readonly question: unknown }
 interface FeedResponse { readonly answer?: unknown }
 
-interface FeedsInit extends Pick<FeedHost, 'log'> {
+interface FeedsInit extends Pick<FeedHost, 'log' | 'whenStalled'> {
   readonly settings: Pick<Settings, 'enabled' | 'maxWriteWait'>
   readonly isRunning: () => boolean
   readonly broadcast: (removals: readonly Removal[]) => Promise<void>
@@ -24,6 +24,7 @@ export class Feeds implements FeedHost {
   readonly isEnabled: boolean
   readonly maxWriteWait: number | undefined
   readonly log: FeedHost['log']
+  readonly whenStalled: FeedHost['whenStalled']
   readonly #init: FeedsInit
   readonly #feeds = new Map<string, Feed>()
   readonly #channel: Channel<FeedRequest, FeedResponse>
@@ -34,6 +35,7 @@ export class Feeds implements FeedHost {
     this.isEnabled = init.settings.enabled
     this.maxWriteWait = init.settings.maxWriteWait
     this.log = init.log
+    this.whenStalled = init.whenStalled
     this.#init = init
     this.#channel = init.openChannel({
       name: CHANNEL,

@@ -189,6 +189,7 @@ export class CacheService extends TypedEventEmitter<GroupcacheEvents>
       settings,
       log: monitor.log,
       isRunning: () => this.isRunning,
+      whenStalled: ({ peerId }, delay, onStall) => cluster.core.network.peer(peerId).stalls.watch(delay, onStall),
       broadcast: removals => this.broadcast(removals),
       openChannel: options => this.openChannel(options)
     })

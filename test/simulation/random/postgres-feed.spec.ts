@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import { SEED } from '../../support/seeds.ts'
 import {
-  simulateHandOver, simulateLargeFleet, simulateOverlappingFaults, simulateSingleFaults
+  simulateHandOver, simulateLargeFleet, simulateOverlappingFaults, simulateSingleFaults, simulateSlowCluster
 } from '../../support/feed-sim/simulate.ts'
 
 /** SEED=n repeats one run, and SEEDS=n makes so many. */
@@ -17,6 +17,7 @@ describe('the simulation of a PostgreSQL feed', function () {
   for (const [title, simulate] of [
     ['keeps all results through any single fault of a listener', simulateSingleFaults],
     ['keeps all results if both listeners stop and their successor is blocked', simulateHandOver],
+    ['has one leader in a slow cluster, whose back-off delays no db.write', simulateSlowCluster],
     ['serves nothing outdated and settles again when faults overlap', simulateOverlappingFaults]
   ] as const) {
     it(title, async () => {

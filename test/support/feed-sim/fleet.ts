@@ -55,11 +55,9 @@ export class Fleet {
     this.#watch('stop', process, process.stop())
   }
 
-  /** A slow commit makes members turn to the standby for a moment, so there is none during this check. */
   async checkSettled (): Promise<void> {
-    this.hasSlowCommits = false
-    await this.world.run(CALM_TIME)
     this.hasSlowCommits = true
+    await this.world.run(CALM_TIME)
     if (this.world.violations.length > 0) return
     const states = new Set(Array.from(this.processes, ({ follower }) => follower.stats().state))
     const found = `${this.server.slots.size} streams, ${this.withRole('leader').length} leader, ${[...states].join()}`

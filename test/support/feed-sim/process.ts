@@ -11,10 +11,10 @@ import type { Server } from './server.ts'
 
 /** A request fails when its receiver has been silent for so long. */
 const SILENCE = 1_000
+/** A member has stalled when it is silent in so many checks in a row. */
+const STALL_CHECKS = 5
 /** A frozen member is declared dead after so long. Removals wait for it until then. */
 const DETECTION = 6_000
-/** The sender of a removal takes so long for the acknowledgement of each member. */
-const TIME_PER_MEMBER = 0.2
 
 export interface Surroundings {
   readonly world: World
@@ -168,8 +168,24 @@ export class SimProcess implements Host, FeedCluster {
     })
   }
 
+  whenStalled ({ name }: Member, delay: number, onStall: () => void): () => void {
+    const { world: { scheduler }, processes } = this.#surroundings
+    const watched = processes.values().find(each => each.name === name)
+    let silentChecks = 0
+    let isWatching = true
+    const check = (): void => {
+      if (!isWatching) return
+      silentChecks = watched === undefined || watched.isFrozen || watched.isGone ? silentChecks + 1 : 0
+      if (silentChecks === STALL_CHECKS) onStall()
+      else scheduler.after(delay / STALL_CHECKS, check, this)
+    }
+    scheduler.after(delay / STALL_CHECKS, check, this)
+    return () => { isWatching = false }
+  }
+
   remove (tags: readonly string[]): Promise<void> {
     this.#surroundings.world.removals++
+    this.#surroundings.world.removers.add(this.name)
     return this.#broadcast(() => { this.#surroundings.results.remove(tags) })
   }
 
@@ -188,7 +204,7 @@ export class SimProcess implements Host, FeedCluster {
       world.scheduler.after(world.latency(), () => {
         if (this.isGone) return
         apply()
-        world.scheduler.after(world.latency() + TIME_PER_MEMBER * this.view.size, awaitAcknowledgements, this)
+        world.scheduler.after(world.latency() + world.timePerMember * this.view.size, awaitAcknowledgements, this)
       })
     })
   }

@@ -15,6 +15,8 @@ export interface Outcome {
 const SETTLING_TIME = 13_000
 /** Half a second, and the messages of two removals. */
 const MAX_TAKE_OVER_TIME = 500 + 4 * MAX_LATENCY
+/** The messages of a call of `sync`, and the intervals at which the replica is polled. */
+const SYNC_OVERHEAD = 250
 const LARGE_FLEET = 30
 /** The questions of one process in a second. Asking all others in each tick would take 58. */
 const MAX_QUESTION_RATE = 20
@@ -70,7 +72,8 @@ export function simulateSingleFaults (seed: number): Promise<Outcome> {
       const fault = harm(fleet, world.pick([...fleet.withRole(role), ...hasDeploy ? fleet.readers : []]))
       // all removals wait for a paused member
       if (!hasDeploy && fault !== 'is paused' && world.random() < 0.5) {
-        Object.assign(fleet, { hasSlowCommits: false, maxSyncTime: MAX_TAKE_OVER_TIME })
+        const maxSyncTime = MAX_TAKE_OVER_TIME + (fault === 'loses its stream in silence' ? MAX_LAG / 4 : 0)
+        Object.assign(fleet, { hasSlowCommits: false, maxSyncTime })
       }
       await world.run(SETTLING_TIME)
       fleet.maxSyncTime = Infinity
@@ -145,6 +148,25 @@ export function simulateLargeFleet (seed: number): Promise<Outcome> {
     server.update(0, 0, 2 * MAX_LAG)
     await world.run(MAX_LAG / 2)
     await check('without a proof', MAX_LAG)
+  })
+}
+
+/**
+ * The replica lags, or removals are slow, by up to a second. The standby must not repeat the leader's removals, and
+ * `sync` must not wait for the leader's back-off.
+ */
+export function simulateSlowCluster (seed: number): Promise<Outcome> {
+  return simulate(seed, async fleet => {
+    const { world, server } = fleet
+    fleet.hasSlowCommits = false
+    server.replicaLag = world.between(0, world.pick([20, 1_000]))
+    const removalTime = world.between(0, world.pick([200, 1_000]))
+    world.timePerMember = removalTime / fleet.processes.size
+    // a mark may have to wait until the replica has the batch before it
+    fleet.maxSyncTime = 2 * server.replicaLag + removalTime + SYNC_OVERHEAD
+    world.removers.clear()
+    await world.run(SETTLING_TIME)
+    if (world.removers.size !== 1) world.violate(`${world.removers.size} listeners remove commits`)
   })
 }
 

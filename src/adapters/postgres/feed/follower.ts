@@ -9,7 +9,7 @@ import { askInTurn } from './ask-in-turn.ts'
 import { Deadline } from './deadline.ts'
 import { ListenerHost } from './listener-host.ts'
 import { Roles, idOf } from './roles.ts'
-import { HEDGE_DELAY, TICK } from './timing.ts'
+import { HEDGE, TICK } from './timing.ts'
 import type { FeedStats } from '../../../cache/model/types/feed.ts'
 import type { Member } from '../../../cache/model/types/group.ts'
 import type { Warn } from '../../../cache/runtime/process/warnings.ts'
@@ -214,11 +214,10 @@ export class Follower {
   }
 
   async #findProof (maxAge: number): Promise<FreshProof | undefined> {
-    const { clock } = this.#context
     const roles = this.#roles
     const listeners = roles.listeners(this.#now())
-    const proof = await askInTurn(clock, listeners, HEDGE_DELAY, (member, index) =>
-      this.#send(member, { maxAge, isFirstChoice: index === 0, mayClear: false }))
+    const proof = await askInTurn(listeners, (member, index, hedge) =>
+      this.#send(member, { maxAge, isFirstChoice: index === 0, mayClear: false }, hedge))
     if (proof !== undefined) return proof
 
     // A listener that is no longer chosen may still have the only trusted stream. The next attempt would ask it.
@@ -227,15 +226,20 @@ export class Follower {
     const unheard = roles.unheardSince((this.#deadline.provenAt + this.#now()) / 2)
     await Promise.all(unheard.filter(member => !asked.has(idOf(member))).map(member => this.#send(member)))
     if (roles.mayHaveTrusted(this.#now())) return undefined
-    return askInTurn(clock, roles.chosen(this.#now()), undefined, (member, index) =>
+    return askInTurn(roles.chosen(this.#now()), (member, index) =>
       this.#send(member, { maxAge, isFirstChoice: index === 0, mayClear: true }))
   }
 
   /** Never rejects. */
-  async #send (member: Member, request?: ProofRequest): Promise<FreshProof | undefined> {
+  async #send (member: Member, request?: ProofRequest, onLate?: () => void): Promise<FreshProof | undefined> {
     const { cluster, self } = this.#context
     const question = { from: self, status: this.#status, version: this.#catalog.version, proof: this.#proof, request }
-    const onEnd = this.#roles.onQuestion(member, this.#now())
+    const open = { isLate: false }
+    const onEnd = this.#roles.onQuestion(member, open)
+    const stopWatching = request && onLate && this.#whenLate(member, request, () => {
+      if (!open.isLate) onLate()
+      open.isLate = true
+    })
     try {
       const answer = await (member.self ? this.answer(question) : cluster.ask(member, question))
       this.#roles.onStatus(idOf(member), answer?.status, this.#now())
@@ -247,6 +251,18 @@ export class Follower {
       return undefined
     } finally {
       onEnd()
+      stopWatching?.()
+    }
+  }
+
+  /** A request that accepts an older proof waits that much longer. @returns a function that ends the watch */
+  #whenLate (member: Member, { maxAge }: ProofRequest, onLate: () => void): () => void {
+    const { cluster, clock, maxLag } = this.#context
+    const timer = clock.setTimeout(onLate, HEDGE.shareOfMaxLag * maxLag)
+    const stopWatching = member.self ? undefined : cluster.whenStalled(member, HEDGE.stall + maxAge, onLate)
+    return () => {
+      clock.clearTimeout(timer)
+      stopWatching?.()
     }
   }
 

@@ -75,6 +75,7 @@ export interface FeedCluster {
   members (): readonly Member[]
   /** As {@link FeedHost.ask}. */
   ask (member: Member, question: FeedQuestion): Promise<FeedAnswer | undefined>
+  readonly whenStalled: FeedHost['whenStalled']
   /** Removes the tags in all groups of all members. */
   remove (tags: readonly string[]): Promise<void>
   expire (tag: string): Promise<void>

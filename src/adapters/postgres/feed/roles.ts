@@ -2,7 +2,7 @@
 //
 // The ring cannot choose the listeners: a store is on it without following, and a client follows without being on it.
 
-import { HEDGE_DELAY, TICK } from './timing.ts'
+import { TICK } from './timing.ts'
 import type { Member } from '../../../cache/model/types/group.ts'
 import type { FeedStatus } from './ports.ts'
 
@@ -11,13 +11,18 @@ const LISTENERS = 2
 const UNWILLING_INTERVAL = 4 * TICK
 const NOT_FOLLOWING: FeedStatus = { isFollowing: false, isWilling: false, isTrusted: false }
 
+export interface OpenQuestion {
+  /** The member has stalled, or has taken too long. */
+  isLate: boolean
+}
+
 interface PeerRecord {
   /** Undefined until it has been heard. */
   status?: FeedStatus
   heardAt: number
   /** When its first question in a row has failed. */
   silentSince?: number | undefined
-  readonly questions: Set<{ readonly sentAt: number }>
+  readonly questions: Set<OpenQuestion>
 }
 
 export function idOf (member: Member): string {
@@ -50,9 +55,8 @@ export class Roles {
   }
 
   /** @returns a function to call when the question has an answer, or has failed */
-  onQuestion (member: Member, now: number): () => void {
+  onQuestion (member: Member, question: OpenQuestion): () => void {
     const { questions } = this.#peerOf(idOf(member))
-    const question = { sentAt: now }
     questions.add(question)
     return () => { questions.delete(question) }
   }
@@ -99,7 +103,7 @@ export class Roles {
   /** The members that probably have a proof, the best first. A listener that is late gives way to the other. */
   listeners (now: number): Member[] {
     const [late, prompt] = [true, false].map(isLate => this.#members.filter(
-      member => this.#statusOf(member)?.isTrusted === true && this.#isLate(member, now) === isLate
+      member => this.#statusOf(member)?.isTrusted === true && this.#isLate(member) === isLate
     )) as [Member[], Member[]]
     return [...new Set([...prompt, ...late, ...this.chosen(now)])]
   }
@@ -150,10 +154,9 @@ export class Roles {
     return status?.isTrusted === true && heardAt >= since
   }
 
-  #isLate (member: Member, now: number): boolean {
+  #isLate (member: Member): boolean {
     const { silentSince, questions } = this.#peerOf(idOf(member))
-    const [oldest] = questions
-    return silentSince !== undefined || (oldest !== undefined && now - oldest.sentAt > HEDGE_DELAY)
+    return silentSince !== undefined || questions.values().some(({ isLate }) => isLate)
   }
 
   #isLost (member: Member, now: number): boolean {

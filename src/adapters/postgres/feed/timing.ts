@@ -3,8 +3,11 @@
 /** How often each process asks for a proof, and expires its results if it has none. */
 export const TICK = 500
 
-/** If a listener has not answered for so long, the next one is asked too. */
-export const HEDGE_DELAY = 100
+/**
+ * The next listener is asked too if one shows no sign of life for this long, or has no proof after this share of
+ * `maxLag`. A listener that is only slow keeps its place: the next would repeat its removals, and double the load.
+ */
+export const HEDGE = { stall: 350, shareOfMaxLag: 1 / 4 }
 
 /** A proof may be a tick old when it is asked for, the next comes a tick later, and a lapse begins a tick early. */
 export const MIN_MAX_LAG = 4 * TICK

@@ -57,6 +57,11 @@ export interface FeedHost {
    * @throws when the member has been silent for a second, or after `timeout` milliseconds
    */
   ask<Answer> (member: Member, id: string, question: unknown, timeout: number): Promise<Answer | undefined>
+  /**
+   * Calls `onStall` once if another member shows no sign of life for `delay` milliseconds, while most others do.
+   * @returns a function that ends the watch
+   */
+  readonly whenStalled: (member: Member, delay: number, onStall: () => void) => () => void
   /** As `group.expireByTag`, in all groups. */
   expireByTag (tag: string): Promise<void>
 }
