@@ -7,34 +7,30 @@ import { copyData, isBuiltInData } from '../../cache/memory/codec/index.ts'
 import { dataOf, kindOf, signalsOf } from '../keys/arguments.ts'
 import { isObject } from '../../cache/runtime/data/objects.ts'
 
-const NONE: ReadonlySet<never> = new Set()
-
 export class ArgumentSnapshot {
   /** Nobody may change these; see {@link copy}. */
   readonly args: unknown[]
   /** The objects in the arguments that are still the caller's own, such as connections, apart from signals. */
-  readonly uncopied: ReadonlySet<object> = NONE
+  readonly uncopied = new Set<object>()
   /** The signals at any depth of the copied arguments. */
-  readonly signals: ReadonlySet<AbortSignal> = NONE
+  readonly signals = new Set<AbortSignal>()
   /** The signals of uncopied objects, such as a Request, which nothing can replace. */
   readonly fixedSignals: AbortSignal[] = []
   readonly #hasObjects: boolean
 
   /** @param objectsInKey - lists the objects that the key of the call has encoded */
   constructor (args: unknown[], objectsInKey: (args: unknown[]) => ReadonlySet<object>) {
-    this.args = args
-    this.#hasObjects = args.some(isObject)
-    if (!this.#hasObjects) return
-    const uncopied = this.uncopied = new Set<object>()
-    const signals = this.signals = new Set<AbortSignal>()
     let inKey: ReadonlySet<object> | undefined
-    this.args = copyData(args, (object, copy) => {
-      if (isSignal(object)) signals.add(object)
-      else if ((inKey ??= objectsInKey(args)).has(object) && isCopiable(object)) return copyFields(object, copy)
-      else uncopied.add(object)
-      return object
-    })
-    for (const object of uncopied) this.fixedSignals.push(...signalsOf([object, Reflect.get(object, 'signal')]))
+    this.#hasObjects = args.some(isObject)
+    this.args = this.#hasObjects
+      ? copyData(args, (object, copy) => {
+        if (isSignal(object)) this.signals.add(object)
+        else if ((inKey ??= objectsInKey(args)).has(object) && isCopiable(object)) return copyFields(object, copy)
+        else this.uncopied.add(object)
+        return object
+      })
+      : args
+    for (const object of this.uncopied) this.fixedSignals.push(...signalsOf([object, Reflect.get(object, 'signal')]))
   }
 
   /** Whether the arguments may hold a connection or a transaction. */
