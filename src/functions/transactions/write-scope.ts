@@ -70,7 +70,7 @@ interface ScopeWrites {
 
 interface Scope {
   /** Undefined until the first write, and after the end: a timer that was set inside keeps the scope alive. */
-  records: ScopeWrites | undefined
+  writes: ScopeWrites | undefined
   /** The number of late removals before the scope began. */
   readonly since: number
   /** The enclosing scope. */
@@ -171,7 +171,7 @@ export class WriteScopes {
   hasSet (group: string, key: string, bytes: Uint8Array): boolean {
     const own = [key, canonicalKey(key)].map(each => keyDependency(group, each))
     for (let scope = this.#current; scope !== undefined; scope = scope.outer) {
-      const sets = scope.records?.sets
+      const sets = scope.writes?.sets
       const set = own.map(dependency => sets?.get(dependency)).find(due => due?.key === key)
       if (set !== undefined) return set.digest === digestOf(bytes)
       if (namesAny(scope, [...own, groupDependency(groupId(group))])) return false
@@ -225,7 +225,7 @@ export class WriteScopes {
 
   #beginScope (): Scope {
     const outer = this.#nearestOpen(this.#current)
-    const scope: Scope = { records: undefined, since: this.#late.count, outer }
+    const scope: Scope = { writes: undefined, since: this.#late.count, outer }
     this.#open.add(scope)
     this.#budget.bytes += COST.scope
     return scope
@@ -233,8 +233,8 @@ export class WriteScopes {
 
   /** Runs in the context of the scope's caller. @throws the first failure, once all removals have ended */
   #endScope (scope: Scope, own: readonly Removal[], hasFailed: boolean): Promise<void> {
-    const { records } = scope
-    const all = records === undefined ? [] : [...records.due.values()]
+    const { writes } = scope
+    const all = writes === undefined ? [] : [...writes.due.values()]
     for (const removal of own) all.push({ removal })
     const due: Removal[] = []
     const besideResults: Due[] = []
@@ -243,15 +243,15 @@ export class WriteScopes {
       else if (each.isCall === true || this.#canSpare(each)) besideResults.push(each)
     }
     // a value without a version may be a result too, but never that of a call
-    const sets = hasFailed || records === undefined
+    const sets = hasFailed || writes === undefined
       ? []
-      : [...records.sets.values()].filter(due => due.isSet === true && due.isCall !== true)
+      : [...writes.sets.values()].filter(due => due.isSet === true && due.isCall !== true)
     this.#open.delete(scope)
     // a Set finds its first entry only after skipping the deleted ones
     const late = this.#late.count === scope.since
       ? []
       : this.#late.take(scope.since, this.#open.values().next().value?.since)
-    scope.records = undefined
+    scope.writes = undefined
     scope.outer = this.#nearestOpen(scope.outer)
     this.#budget.bytes -= COST.scope
     // for the scope around a failed one, its sets have become removals
@@ -290,32 +290,32 @@ export class WriteScopes {
 
 /** A set drops the earlier removals of its key, in any spelling. To repeat them would reverse the calls' order. */
 function putDue (scope: Scope, due: Due): void {
-  const records = (scope.records ??= { due: new Map(), sources: new Set(), sets: new Map() })
+  const writes = (scope.writes ??= { due: new Map(), sources: new Set(), sets: new Map() })
   const { removal, isSet } = due
   for (const part of isSet === true ? partsOf(removal) : []) {
-    for (const each of [part, { ...part, isExpiry: true } as Removal]) records.due.delete(idOf(each))
+    for (const each of [part, { ...part, isExpiry: true } as Removal]) writes.due.delete(idOf(each))
   }
-  records.due.set(idOf(removal), due)
+  writes.due.set(idOf(removal), due)
   switch (removal.kind) {
     case 'tag':
       // a value with other tags counts as written anyway
-      if (isScope(removal.tag)) records.sources.add(removal.tag)
+      if (isScope(removal.tag)) writes.sources.add(removal.tag)
       return
     case 'all':
-      records.sources.add(groupDependency(groupId(removal.group)))
-      return records.sets.clear()
+      writes.sources.add(groupDependency(groupId(removal.group)))
+      return writes.sets.clear()
     case 'keys':
       for (const source of removedSources(removal)) {
-        records.sources.add(source)
-        records.sets.delete(source)
+        writes.sources.add(source)
+        writes.sets.delete(source)
       }
-      if (isSet === true) records.sets.set(keyDependency(removal.group, removal.keys[0] as string), due)
+      if (isSet === true) writes.sets.set(keyDependency(removal.group, removal.keys[0] as string), due)
   }
 }
 
-function namesAny ({ records }: Scope, dependencies: readonly string[]): boolean {
-  if (records === undefined) return false
-  const { sources } = records
+function namesAny ({ writes }: Scope, dependencies: readonly string[]): boolean {
+  if (writes === undefined) return false
+  const { sources } = writes
   return sources.has(groupDependency(groupId(EVERY_GROUP))) || dependencies.some(each => sources.has(each))
 }
 
