@@ -3,15 +3,9 @@
 import { isKeyRemoval, namesOf, type Announced, type Removal } from '../../model/removal.ts'
 import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../../model/limits.ts'
 
-/**
- * Unlike a key, each tag is a removal with its own ticket and bar. A member that is short of CPU time would seem to
- * have stalled during a frame with thousands of them, and the others would repeat those removals.
- */
-const MAX_FRAME_TAGS = 256
-
 /** Counts the UTF-16 code units of a removal's names. A short one counts for more, which limits their number. */
 export function weightOf (removal: Removal): number {
-  const least = MAX_BATCH_UNITS / (isKeyRemoval(removal) ? MAX_BATCH_KEYS : MAX_FRAME_TAGS)
+  const least = MAX_BATCH_UNITS / MAX_BATCH_KEYS
   let weight = 0
   for (const name of namesOf(removal)) weight += Math.max(least, removal.group.length + name.length)
   return weight

@@ -20,17 +20,4 @@ describe('gathering', () => {
     expect(submitted).to.deep.equal([[1, 3], [4], [2, 5]])
     expect(outcomes.flatMap(({ acknowledged }) => acknowledged)).to.deep.equal([1, 3, 1, 2, 3])
   })
-
-  it('puts at most 256 tags into a frame', async () => {
-    const sizes: number[] = []
-    const submit = gathering(async removals => {
-      sizes.push(removals.length)
-      return { acknowledged: [], isCancelled: false, quorum: 0 }
-    }, flush => flush)
-
-    await Promise.all(Array.from({ length: 600 }, (_, ticket) =>
-      submit([{ ticket, removal: { kind: 'tag', group: 'g', tag: String(ticket) } }])))
-
-    expect(sizes).to.deep.equal([256, 256, 88])
-  })
 })
