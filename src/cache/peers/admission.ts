@@ -151,7 +151,6 @@ export class Admission {
    * @throws InvalidParametersError if `peer` is neither a peer id nor an address
    */
   idOf (peer: string | PeerId | Multiaddr): string | undefined {
-    const { view, components } = this.#node
     if (isPeerId(peer)) return peer.toString()
     if (typeof peer === 'string' && !/[/:]/.test(peer)) {
       return String(
@@ -159,11 +158,15 @@ export class Admission {
       )
     }
     const address = parseAddress(peer)
-    const text = address.toString()
-    const isAt = (candidate: Multiaddr): boolean => candidate.toString().startsWith(`${text}/p2p/`)
-    return peerIdIn(address) ?? this.#answeredAt.get(text)?.id ?? (components.addressManager.getAddresses().some(isAt)
-      ? view.self
-      : view.members.find(each => each.multiaddrs.some(isAt))?.peerId.toString())
+    return peerIdIn(address) ?? this.#answeredAt.get(address.toString())?.id ?? this.#findListener(address)
+  }
+
+  /** The id of the member that lists an address as its own. */
+  #findListener (address: Multiaddr): string | undefined {
+    const { view, components } = this.#node
+    const isAt = (candidate: Multiaddr): boolean => candidate.toString().startsWith(`${address.toString()}/p2p/`)
+    if (components.addressManager.getAddresses().some(isAt)) return view.self
+    return view.members.find(each => each.multiaddrs.some(isAt))?.peerId.toString()
   }
 
   #dialOnce (address: Multiaddr, options: AdmissionOptions): Promise<PeerId> {
@@ -185,8 +188,10 @@ export class Admission {
     let refusal: string | undefined
     const ended = Promise.withResolvers<void>()
     try {
-      const onAccepted = (): void => { this.#node.onHandshake(ended.promise, this.idOf(address)) }
-      connection = await dialler.connect(address, signal, onAccepted)
+      connection = await dialler.connect(address, signal, () => {
+        // who has answered there before says nothing: a load balancer may lead to another process this time
+        this.#node.onHandshake(ended.promise, peerIdIn(address) ?? this.#findListener(address))
+      })
       // a service may stop while its node goes on: the exchange would wait for its next start
       this.#checkOpen()
       const { remotePeer } = connection

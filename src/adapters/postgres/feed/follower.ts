@@ -230,14 +230,14 @@ export class Follower {
       this.#send(member, { maxAge, isFirstChoice: index === 0, mayClear: true }))
   }
 
-  /** Never rejects. */
+  /** Never rejects. @param onLate - called once if the proof is late */
   async #send (member: Member, request?: ProofRequest, onLate?: () => void): Promise<FreshProof | undefined> {
     const { cluster, self } = this.#context
     const question = { from: self, status: this.#status, version: this.#catalog.version, proof: this.#proof, request }
     const open = { isLate: false }
     const onEnd = this.#roles.onQuestion(member, open)
-    const stopWatching = request && onLate && this.#whenLate(member, request, () => {
-      if (!open.isLate) onLate()
+    const stopWatching = request && this.#whenLate(member, request, () => {
+      if (!open.isLate) onLate?.()
       open.isLate = true
     })
     try {
