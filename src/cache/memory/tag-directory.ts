@@ -28,6 +28,8 @@ export const UNLISTED = { groups: 4, from: 4_096 }
 
 /** One group's part of the directory. */
 export interface TagListing {
+  /** Whether {@link add} and {@link delete} do anything; see {@link UNLISTED}. */
+  isActive (): boolean
   /** A hash that is added twice must be deleted twice. */
   add (hash: number): void
   delete (hash: number): void
@@ -67,6 +69,7 @@ export class TagDirectory<Group> {
       this.#shrink()
     }
     return {
+      isActive: () => !isUnlisted,
       add: hash => {
         if (isUnlisted) return
         if (number === EMPTY) number = this.#register(group)

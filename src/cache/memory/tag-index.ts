@@ -185,9 +185,10 @@ export class TagIndex {
   #addLoose (slot: number, { text, hashes, sources }: EntryTags): void {
     setIn(this.#texts, slot, text)
     if (slot >= this.#firsts.length) this.#firsts = grown(this.#firsts, 2 * slot)
+    const listing = this.#activeListing
     let sibling = 0
     for (const hash of hashes) {
-      if (this.#firstWith(hash) === 0) this.listing?.add(hash)
+      if (listing !== undefined && this.#firstWith(hash) === 0) listing.add(hash)
       const at = this.#allocate()
       this.#cells[at * WIDTH + HASH] = hash
       this.#cells[at * WIDTH + SLOT] = slot
@@ -197,6 +198,11 @@ export class TagIndex {
     this.#firsts[slot] = sibling
     this.size += hashes.length
     this.#reportSources(sources)
+  }
+
+  /** Without it, adding or deleting a posting saves the search for others with the same hash. */
+  get #activeListing (): TagListing | undefined {
+    return this.listing?.isActive() === true ? this.listing : undefined
   }
 
   /** The first posting of a hash in its bucket; 0 = there is none. */
@@ -226,6 +232,7 @@ export class TagIndex {
 
   #deleteLoose (slot: number): void {
     this.#texts[slot] = undefined
+    const listing = this.#activeListing
     const cells = this.#cells
     for (let at = this.#firsts[slot] as number; at !== 0; at = cells[at * WIDTH + SIBLING] as number) {
       const hash = cells[at * WIDTH + HASH] as number
@@ -237,7 +244,7 @@ export class TagIndex {
       cells[at * WIDTH + NEXT] = this.#free
       this.#free = at
       this.size--
-      if (this.#firstWith(hash) === 0) this.listing?.delete(hash)
+      if (listing !== undefined && this.#firstWith(hash) === 0) listing.delete(hash)
     }
     if (this.size === 0 && this.#buckets.length > MAX_IDLE_POSTINGS) this.#resetPostings()
   }
