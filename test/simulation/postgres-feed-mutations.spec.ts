@@ -66,6 +66,11 @@ const MUTATIONS: Record<string, Mutation> = {
     simulate: simulateSlowCluster,
     violates: /2 listeners remove/
   },
+  'nobody notices that the stream of the leader has stalled': {
+    apply: () => patch(Roles, 'isStalled', () => () => false),
+    simulate: simulateSingleFaults,
+    violates: /sync of .* takes/
+  },
   'a mark waits for the back-off': {
     apply: () => patch(CommitBacklog, 'add', original => function (this: CommitBacklog, position, xid, changes) {
       original.call(this, position, xid, changes, false)

@@ -6,7 +6,7 @@ import { stopClusters, testCluster, testNodes } from '../../support/clusters.ts'
 import { execute } from '../../support/installed.ts'
 import { startCluster, stopNodes } from '../../support/nodes.ts'
 import { usePostgres } from '../../support/postgres/servers.ts'
-import { feedOf, openShop, openShops, pricesAt, takeLoads } from '../../support/postgres/shop.ts'
+import { feedOf, openShop, openShops, pricesAt, takeLoads, untilSettled } from '../../support/postgres/shop.ts'
 import { rejection } from '../../support/thrown.ts'
 import { until } from '../../support/until.ts'
 import type { StandaloneGroupcache } from '../../../src/index.ts'
@@ -109,6 +109,30 @@ describe('members that follow PostgreSQL', function () {
     await leader.db.write(() => database.setPrice(1, 3))
     expect(await Promise.all([pricesAt(shops, 1), pricesAt(shops, 2)])).to.deep.equal([[3, 3], [1, 1]])
     expect(takeLoads(shops)).to.deep.equal([1])
+  })
+
+  it('complete db.write through the standby while the stream of the leader delivers nothing', async () => {
+    const streamErrors: string[] = []
+    const warn = (message: string): void => { if (message.includes('stream')) streamErrors.push(message) }
+    // with this maxLag, a late proof alone would not make the members ask the standby
+    const shops = await openShops(await testNodes(2, { log: { info () {}, warn } }), database, { maxLag: '10m' })
+    const senders = await database.value<number[]>(
+      'SELECT array_agg(active_pid) FROM pg_replication_slots WHERE database = current_database()')
+    expect(senders).to.have.length(2)
+
+    // one of the two is the leader's
+    for (const pid of senders) {
+      await pricesAt(shops, 1)
+      process.kill(pid, 'SIGSTOP')
+      try {
+        await shops[0].db.write(() => database.setPrice(1, pid))
+        expect(await pricesAt(shops, 1)).to.deep.equal([pid, pid])
+      } finally {
+        process.kill(pid, 'SIGCONT')
+      }
+      await untilSettled(shops)
+    }
+    expect(streamErrors, 'the leader has not had to give up its stream').to.deep.equal([])
   })
 
   it('leave no slot and no connection after cache.stop()', async () => {

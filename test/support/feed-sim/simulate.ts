@@ -72,8 +72,7 @@ export function simulateSingleFaults (seed: number): Promise<Outcome> {
       const fault = harm(fleet, world.pick([...fleet.withRole(role), ...hasDeploy ? fleet.readers : []]))
       // all removals wait for a paused member
       if (!hasDeploy && fault !== 'is paused' && world.random() < 0.5) {
-        const maxSyncTime = MAX_TAKE_OVER_TIME + (fault === 'loses its stream in silence' ? MAX_LAG / 4 : 0)
-        Object.assign(fleet, { hasSlowCommits: false, maxSyncTime })
+        Object.assign(fleet, { hasSlowCommits: false, maxSyncTime: MAX_TAKE_OVER_TIME })
       }
       await world.run(SETTLING_TIME)
       fleet.maxSyncTime = Infinity

@@ -145,7 +145,8 @@ export class Follower {
 
   get #status (): FeedStatus {
     const isFollowing = this.#context.isEnabled && this.#phase === 'running'
-    return { isFollowing, isWilling: isFollowing && this.#listener.canListen, isTrusted: this.#listener.isTrusted }
+    const { canListen, isTrusted, isStalled } = this.#listener
+    return { isFollowing, isWilling: isFollowing && canListen, isTrusted, isStalled }
   }
 
   /** Why there is no proof. A listener that waits does not answer, and one that has failed is not asked. */
@@ -258,10 +259,16 @@ export class Follower {
   /** A request that accepts an older proof waits that much longer. @returns a function that ends the watch */
   #whenLate (member: Member, { maxAge }: ProofRequest, onLate: () => void): () => void {
     const { cluster, clock, maxLag } = this.#context
-    const timer = clock.setTimeout(onLate, HEDGE.shareOfMaxLag * maxLag)
+    const checkStream = async (): Promise<void> => {
+      await this.#send(member)
+      if (this.#roles.isStalled(member)) onLate()
+    }
+    const streamTimer = clock.setTimeout(() => { void checkStream() }, HEDGE.stall + maxAge)
+    const proofTimer = clock.setTimeout(onLate, HEDGE.shareOfMaxLag * maxLag)
     const stopWatching = member.self ? undefined : cluster.whenStalled(member, HEDGE.stall + maxAge, onLate)
     return () => {
-      clock.clearTimeout(timer)
+      clock.clearTimeout(streamTimer)
+      clock.clearTimeout(proofTimer)
       stopWatching?.()
     }
   }

@@ -34,6 +34,10 @@ export class ListenerHost {
     return this.#listener?.isTrusted === true
   }
 
+  get isStalled (): boolean {
+    return this.#listener?.isStalled === true
+  }
+
   get canListen (): boolean {
     return this.#context.clock.now() - this.#failedAt >= BACK_OFF
   }

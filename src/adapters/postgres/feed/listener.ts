@@ -8,7 +8,7 @@ import { tagsOfOtherColumns, tagsOfRow, type LoggedRow } from '../schema/row-tag
 import { CommitBacklog, type CommitBatch } from './backlog.ts'
 import { Changes } from './changes.ts'
 import { MarkWriter } from './marks.ts'
-import { TICK } from './timing.ts'
+import { HEDGE, TICK } from './timing.ts'
 import type { Catalog, Table } from '../schema/catalog.ts'
 import type {
   FeedContext, FreshProof, Position, Proof, ProofRequest, Stream, StreamReceiver, StreamStart
@@ -64,6 +64,7 @@ export class Listener implements StreamReceiver {
   #batchTimer: Timer | undefined
   #leadsUntil = -Infinity
   #silentTicks = 0
+  #lastCommitAt = -Infinity
 
   constructor (context: FeedContext, catalog: Catalog, events: ListenerEvents) {
     this.#context = context
@@ -83,6 +84,10 @@ export class Listener implements StreamReceiver {
 
   get isLeading (): boolean {
     return this.#context.clock.now() < this.#leadsUntil
+  }
+
+  get isStalled (): boolean {
+    return this.#context.clock.now() - Math.max(this.#marks.awaitedSince, this.#lastCommitAt) > HEDGE.streamStall
   }
 
   /** Takes note of any member's proof. */
@@ -161,6 +166,7 @@ export class Listener implements StreamReceiver {
   }
 
   onCommit (position: Position, xid: number, mark: string | undefined): void {
+    this.#lastCommitAt = this.#context.clock.now()
     this.#backlog.add(position, xid, this.#transaction, mark !== undefined)
     this.#transaction = new Changes(MAX_TRANSACTION_TAGS)
     if (mark !== undefined) {

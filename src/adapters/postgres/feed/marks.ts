@@ -18,6 +18,7 @@ interface SharedMark {
 }
 
 interface OpenMark {
+  readonly writtenAt: number
   /** Known when the stream has delivered the mark. */
   position?: Position
   readonly resolve: (position: Position) => void
@@ -37,6 +38,11 @@ export class MarkWriter {
 
   get isAnyOpen (): boolean {
     return this.#open.size > 0
+  }
+
+  /** When the oldest mark was written that the stream has not delivered yet. Infinity if there is none. */
+  get awaitedSince (): number {
+    return this.#open.values().find(({ position }) => position === undefined)?.writtenAt ?? Infinity
   }
 
   /**
@@ -78,7 +84,7 @@ export class MarkWriter {
     const { database, clock, maxLag } = this.#context
     const text = randomUUID()
     const { promise, resolve, reject } = Promise.withResolvers<Position>()
-    this.#open.set(text, { resolve, reject })
+    this.#open.set(text, { writtenAt: clock.now(), resolve, reject })
     void database.writeMark(text).catch(reject).finally(onWritten)
     try {
       return await within(clock, maxLag, promise, () => { throw new Error('the feed is more than maxLag behind') })

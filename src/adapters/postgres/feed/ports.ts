@@ -112,6 +112,8 @@ export interface FeedStatus {
   readonly isWilling: boolean
   /** It has a stream, and every commit before the start of that stream is known to be removed. */
   readonly isTrusted: boolean
+  /** Its stream should have delivered a mark, but delivers nothing. The connection may be lost without an error. */
+  readonly isStalled: boolean
 }
 
 export interface ProofRequest {

@@ -9,7 +9,7 @@ import type { FeedStatus } from './ports.ts'
 const LISTENERS = 2
 /** How often a member is asked again that would be chosen, but was not willing. */
 const UNWILLING_INTERVAL = 4 * TICK
-const NOT_FOLLOWING: FeedStatus = { isFollowing: false, isWilling: false, isTrusted: false }
+const NOT_FOLLOWING: FeedStatus = { isFollowing: false, isWilling: false, isTrusted: false, isStalled: false }
 
 export interface OpenQuestion {
   /** The member has stalled, or has taken too long. */
@@ -116,6 +116,11 @@ export class Roles {
       const isSilent = this.#peerOf(idOf(member)).silentSince !== undefined
       return (isTrusted || (isSilent && isFollowing)) && !this.#isLost(member, now)
     })
+  }
+
+  /** Whether the member has last said that its stream has stalled. */
+  isStalled (member: Member): boolean {
+    return this.#statusOf(member)?.isStalled === true
   }
 
   /** Whether a proof may still come. */
