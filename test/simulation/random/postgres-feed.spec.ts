@@ -3,7 +3,8 @@
 import { expect } from 'chai'
 import { SEED } from '../../support/seeds.ts'
 import {
-  simulateHandOver, simulateLargeFleet, simulateOverlappingFaults, simulateSingleFaults, simulateSlowCluster
+  simulateHandOver, simulateLargeFleet, simulateOverlappingFaults, simulateQuietMigration, simulateSingleFaults,
+  simulateSlowCluster
 } from '../../support/feed-sim/simulate.ts'
 
 /** SEED=n repeats one run, and SEEDS=n makes so many. */
@@ -18,6 +19,7 @@ describe('the simulation of a PostgreSQL feed', function () {
     ['keeps all results through any single fault of a listener', simulateSingleFaults],
     ['keeps all results if both listeners stop and their successor is blocked', simulateHandOver],
     ['has one leader in a slow cluster, whose back-off delays no db.write', simulateSlowCluster],
+    ['serves nothing outdated after a migration and a deploy while nobody writes', simulateQuietMigration],
     ['serves nothing outdated and settles again when faults overlap', simulateOverlappingFaults]
   ] as const) {
     it(title, async () => {

@@ -25,6 +25,8 @@ export class Fleet {
   maxSyncTime = Infinity
   /** Whether some transactions stay open, or their commits hidden, for long. */
   hasSlowCommits = true
+  /** Whether any program changes rows. */
+  hasWrites = true
   readonly #calls = new Set<{ readonly what: string, readonly process: SimProcess, readonly since: number }>()
   #started = 0
 
@@ -73,7 +75,7 @@ export class Fleet {
       if (call.process.isGone) this.#calls.delete(call)
       else if (call.process.runningSince(call.since) > MAX_CALL_TIME) world.violate(`${call.what} hangs`)
     }
-    this.#write()
+    if (this.hasWrites) this.#write()
     if (world.random() < (this.maxSyncTime === Infinity ? 0.05 : 0.5)) this.#sync('other', commit => commit.visibleAt)
     world.scheduler.after(world.between(0, 2 * STEP), () => { this.#step() })
   }

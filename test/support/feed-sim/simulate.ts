@@ -169,6 +169,34 @@ export function simulateSlowCluster (seed: number): Promise<Outcome> {
   })
 }
 
+/**
+ * An index is dropped while nobody writes. The last process with the old schema is killed, and both listeners stop. The
+ * results that name rows by that index must be removed when the writes resume.
+ */
+export function simulateQuietMigration (seed: number): Promise<Outcome> {
+  return simulate(seed, async fleet => {
+    const { world, server } = fleet
+    while (fleet.processes.size < 5) fleet.join()
+    await world.run(3_000)
+    fleet.hasWrites = false
+    await fleet.checkSettled()
+
+    const { version } = server.catalog
+    const outdated = (): SimProcess[] => fleet.readers.filter(({ follower }) => follower.catalog.version === version)
+    server.changeSchema()
+    while (outdated().length > 1 && world.violations.length === 0) await world.run(2)
+    await world.run(world.between(0, 20))
+    for (const process of outdated()) process.kill()
+    await world.run(world.between(0, 5_000))
+    for (const process of [...fleet.withRole('leader'), ...fleet.withRole('standby')]) fleet.stop(process)
+
+    await world.run(world.between(0, 3 * MAX_LAG))
+    fleet.hasWrites = true
+    await world.run(MAX_LAG)
+    await fleet.checkSettled()
+  })
+}
+
 /** Faults of all kinds overlap. Results may be lost, but none may be outdated. */
 export function simulateOverlappingFaults (seed: number): Promise<Outcome> {
   return simulate(seed, async fleet => {

@@ -48,6 +48,8 @@ export class Listener implements StreamReceiver {
   readonly #backlog = new CommitBacklog()
   /** The other versions of the catalog that readers may still have, and when each was last heard of. */
   readonly #otherVersions = new Map<string, number>()
+  /** The tags of the tables that have changed since {@link #mayMissReadersUntil}. */
+  readonly #sweptTables = new Set<string>()
   #catalog: Catalog
   #catalogCheckedAt = -Infinity
   #catalogCheck: Promise<void> | undefined
@@ -154,7 +156,9 @@ export class Listener implements StreamReceiver {
     const table = this.#findTable(oid)
     const changes = this.#transaction
     if (table === undefined || changes.hasAllRows(table.tag)) return
-    if (!changes.has(table.tag) && this.#context.clock.now() < this.#mayMissReadersUntil) {
+    if (!changes.has(table.tag) && !this.#sweptTables.has(table.tag)) {
+      // the results of a reader with an older catalog outlast it, so the first change after that time removes them too
+      if (this.#context.clock.now() >= this.#mayMissReadersUntil) this.#sweptTables.add(table.tag)
       changes.addRows(table.tag, tagsOfOtherColumns(table))
     }
     changes.addRows(table.tag, tagsOfRow(table, row))
