@@ -85,6 +85,26 @@ describe('a value that is loaded during the first search', () => {
     })
   }
 
+  it('is not served once a busy member has removed it, if another member has answered at its address', async () => {
+    const { cluster, source } = await setUp()
+    let row = 'old'
+    const { service, script } = await cluster.group({ load: () => row })
+    await cluster.add('twin', { discovery: slowSource().discovery })
+    const key = cluster.key('script', 'twin')
+    await source.context().connect(cluster.forwardTo('twin'))
+    await sleep(100)
+    const answer = cluster.hold('service', 'script')
+    cluster.heal()
+    const finding = source.context().connect(cluster.forwardTo('service'))
+    await sleep(1)
+    expect(await script.get(key)).to.equal('old')
+    row = 'new'
+    await service.remove(key)
+    expect(await script.get(key)).to.equal('new')
+    answer()
+    expect(String(await finding)).to.equal(String(cluster.member('service').peerId))
+  })
+
   it('is cached while an address does not answer at all', async () => {
     const { cluster, source } = await setUp()
     const { script } = await cluster.group()

@@ -11,6 +11,7 @@
 //   })
 
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
+import { multiaddr } from '@multiformats/multiaddr'
 import { createHash } from 'node:crypto'
 import { HashRing, hash32 } from '../../src/cache/ring/hash-ring.ts'
 import { buildStandalone } from '../../src/functions/standalone.ts'
@@ -48,6 +49,7 @@ const SHORT_HOLD = 250
 const WIND_DOWN = 150_000
 /** With `log: false`, stale answers would still cause warnings of Node.js. */
 const SILENT = { info () {}, warn () {} }
+const LOAD_BALANCER = '/memory/load-balancer'
 
 let clock: VirtualClock | undefined
 let current: VirtualCluster<string> | undefined
@@ -151,8 +153,10 @@ function virtualClock (): VirtualClock {
   return clock
 }
 
-/** Can hold back the bytes that one host sends to another. */
+/** Can hold back the bytes that one host sends to another, and has a load balancer. */
 class HoldingNetwork extends MemoryNetwork {
+  /** The host to which the load balancer forwards new connections. */
+  backend: MemoryHost | undefined
   readonly #held = new Map<string, Array<() => void>>()
 
   hold (from: MemoryHost, to: MemoryHost): () => void {
@@ -165,8 +169,10 @@ class HoldingNetwork extends MemoryNetwork {
     }
   }
 
-  override async dial (...args: Parameters<MemoryNetwork['dial']>): Promise<MemorySocket> {
-    const dialler = await super.dial(...args)
+  override async dial (...[from, address, ...rest]: Parameters<MemoryNetwork['dial']>): Promise<MemorySocket> {
+    const backend = address === LOAD_BALANCER ? this.backend : undefined
+    const dialler = await super.dial(from, backend?.address ?? address, ...rest)
+    if (backend !== undefined) dialler.remoteAddr = multiaddr(address)
     for (const end of [dialler, dialler.peer]) {
       const arrive = end.arrive.bind(end)
       end.arrive = delivery => {
@@ -319,6 +325,13 @@ export class VirtualCluster<Name extends string> {
       if (virtualClock().now - since < SHORT_HOLD) this.#disturbances--
       release()
     }
+  }
+
+  /** Makes the load balancer forward new connections to a member. @returns its address, which no member lists */
+  forwardTo (name: Name): string {
+    this.#checkUnshared()
+    this.#network.backend = this.#member(name).host
+    return LOAD_BALANCER
   }
 
   /** Cuts these members off from the rest, like a pulled cable: nothing arrives, and nothing is reported. */
