@@ -1,6 +1,6 @@
 // Generated programs from the command line: npm run simulate -- programs --count 5000
 //
-//   --search NAME                    the source: seeds, short, blocks or races; --from and --count select some
+//   --search NAME                    the source: seeds, short, blocks, races or starts; --from and --count select some
 //   --failures N                     goes on until so many have failed
 //   --only PATTERN                   runs only the programs whose text matches
 //   --build COMMIT                   runs them on a commit instead of the working tree
@@ -8,7 +8,7 @@
 
 import { parseArgs } from 'node:util'
 import { loadBuild } from '../support/programs/build.ts'
-import { BLOCKS, RACES, SEARCHES, SHORT, only, showFailure, type Run } from '../support/programs/search.ts'
+import { BLOCKS, RACES, SEARCHES, SHORT, STARTS, only, showFailure, type Run } from '../support/programs/search.ts'
 import { runProgram } from '../support/programs/world.ts'
 import type { Program } from '../support/programs/program.ts'
 
@@ -35,7 +35,7 @@ async function replay (run: Run, program: Program): Promise<void> {
 
 async function runMany (run: Run, name: keyof typeof SEARCHES): Promise<void> {
   const from = Number(values.from)
-  const enumerations = { short: SHORT, blocks: BLOCKS, races: RACES }
+  const enumerations = { short: SHORT, blocks: BLOCKS, races: RACES, starts: STARTS }
   const count = Number(values.count ?? (name === 'seeds' ? 500 : enumerations[name].all.length))
   let [done, failed] = [0, 0]
   for (; done < count && failed < Number(values.failures); done++) {

@@ -11,6 +11,7 @@ import type { Program } from '../support/programs/program.ts'
 const SHORT_PROGRAMS = 100
 const LONG_PROGRAMS = 6
 const BLOCKED_PROGRAMS = 12
+const SLOW_STARTS = 20
 /** Of the faults of one race, every so many are tried. */
 const FAULT_STRIDE = 17
 
@@ -141,6 +142,10 @@ describe('generated programs', function () {
 
   it('get only allowed results in the first step after a block', async () => {
     for (let i = 0; i < BLOCKED_PROGRAMS; i++) expectNone(await SEARCHES.blocks(run, SEED * BLOCKED_PROGRAMS + i))
+  })
+
+  it('load no key twice after ready(), although handshakes are slow', async () => {
+    for (let i = 0; i < SLOW_STARTS; i++) expectNone(await SEARCHES.starts(run, SEED * SLOW_STARTS + i))
   })
 
   it('get only allowed results when a message is held back, or a member crashes at it', async () => {

@@ -24,6 +24,8 @@ export class Fleet {
   readonly #build: Build
   readonly #clock: VirtualClock
   readonly #network: MemoryNetwork
+  /** The hosts of the next members to start. */
+  readonly #reserved: MemoryHost[] = []
 
   constructor (build: Build, clock: VirtualClock, onMessage: OnMessage) {
     this.#build = build
@@ -31,13 +33,18 @@ export class Fleet {
     this.#network = delayingNetwork(build, onMessage)
   }
 
+  /** Gives the next `count` members each other's addresses, so that they all dial each other. */
+  reserveHosts (count: number): void {
+    for (let i = 0; i < count; i++) this.#reserved.push(this.#network.addHost(0))
+  }
+
   /** Resolves when `createGroupcache` would: the member has not met the others yet. */
   async start (init: GroupcacheInit): Promise<Member> {
     const { buildStandalone, bootstrap, networkTransport, INIT_OPTIONS } = this.#build
     // commits before 1.0 may lack an option
     const options = Object.fromEntries(Object.entries(init).filter(([name]) => INIT_OPTIONS.includes(name)))
-    const host = this.#network.addHost(0)
-    const seeds = Array.from(this.members, member => member.host.address)
+    const host = this.#reserved.shift() ?? this.#network.addHost(0)
+    const seeds = [...Array.from(this.members, member => member.host), ...this.#reserved].map(({ address }) => address)
     const identity = generateKeyPairFromSeed('Ed25519', hash('sha256', String(Math.random()), 'buffer'))
     const cache = await this.#clock.pausedDuring(identity.then(privateKey => buildStandalone({
       init: { cluster: 'test', log: SILENT, discovery: seeds.length > 0 ? [bootstrap(seeds)] : [], ...options },

@@ -1,5 +1,5 @@
-// The sources of programs: all short ones, longer ones by seed, each step after a block, and a write between two reads
-// under each fault.
+// The sources of programs: all short ones, longer ones by seed, each step after a block, a write between two reads
+// under each fault, and starts with slow handshakes.
 
 import * as fc from 'fast-check'
 import { seeded } from '../seeds.ts'
@@ -79,6 +79,22 @@ export function * races (): Generator<Program> {
           const lines: Line[] = [...before, ['b', read, '&'], ['a', write], ['c', read]]
           yield { setup: withOptions(setup, seed), members: 3, lines, seed: seed++ }
         }
+      }
+    }
+  }
+}
+
+/** Milliseconds. With its own messages, a handshake still takes less than a second. */
+const HANDSHAKE_DELAYS = [300, 600, 900, 950]
+const START_SEEDS = 1_000
+
+/** Members that start together. These programs need no lines, because the start has its own reads. */
+export function * starts (): Generator<Program> {
+  let seed = 0
+  while (seed < START_SEEDS) {
+    for (const members of [2, 3]) {
+      for (const handshakeDelay of HANDSHAKE_DELAYS) {
+        yield { setup: SETUPS[0] as Setup, members, handshakeDelay, lines: [], seed: seed++ }
       }
     }
   }

@@ -4,8 +4,13 @@ import type { MemoryNetwork } from '../../../src/adapters/testing/memory-network
 import type { MemoryHost, MemorySocket } from '../../../src/adapters/testing/memory-socket.ts'
 import type { Build } from './build.ts'
 
-/** Called for each write to a connection. @returns milliseconds for which the message is held back */
-export type OnMessage = (from: MemoryHost, to: MemoryHost) => number
+/**
+ * Called for each write to a connection.
+ *
+ * @param isFirstAnswer - it is the first message to the dialler, whose handshake waits for it
+ * @returns milliseconds for which the message is held back
+ */
+export type OnMessage = (from: MemoryHost, to: MemoryHost, isFirstAnswer: boolean) => number
 
 export function delayingNetwork (build: Build, onMessage: OnMessage): MemoryNetwork {
   const network = new build.MemoryNetwork()
@@ -23,6 +28,7 @@ export function delayingNetwork (build: Build, onMessage: OnMessage): MemoryNetw
 function delayArrivals (socket: MemorySocket, onMessage: OnMessage): void {
   const arrive = socket.arrive.bind(socket)
   const queue: Array<{ delivery: Parameters<typeof arrive>[0], isDue: boolean }> = []
+  let isFirstAnswer = socket.direction === 'outbound'
   socket.arrive = delivery => {
     const message = { delivery, isDue: false }
     queue.push(message)
@@ -32,6 +38,7 @@ function delayArrivals (socket: MemorySocket, onMessage: OnMessage): void {
         queue.shift()
         arrive(next.delivery)
       }
-    }, onMessage(socket.peer.host, socket.host))
+    }, onMessage(socket.peer.host, socket.host, isFirstAnswer))
+    isFirstAnswer = false
   }
 }

@@ -32,6 +32,11 @@ export interface Program {
   /** Decides which member owns a key, and how long each query and message takes. */
   readonly seed: number
   readonly limits?: Limits
+  /**
+   * If given, the first members all dial each other, and each handshake is delayed by up to so many milliseconds. Each
+   * member reads as soon as its `ready()` has resolved.
+   */
+  readonly handshakeDelay?: number
   /** What happens to one message. Messages are counted from the first line. */
   readonly fault?: {
     readonly message: number
@@ -43,8 +48,10 @@ export function showLine ([actor, step, mark]: Line): string {
   return `${actor}: ${step}${mark === undefined ? '' : ' &'}`
 }
 
-export function showProgram ({ setup, lines, fault }: Program): string {
+export function showProgram ({ setup, lines, fault, handshakeDelay }: Program): string {
   const suffix = fault === undefined ? '' : ` (message ${fault.message}: ${fault.is})`
   const rows = `${setup.kind}${setup.hasTags ? ', tags' : ''}${setup.isEndless ? ', endless' : ''}`
-  return `${[rows, ...Object.keys(setup.options ?? {})].join(', ')} | ${lines.map(showLine).join('; ')}${suffix}`
+  const options = Object.keys(setup.options ?? {})
+  if (handshakeDelay !== undefined) options.push('slow handshakes')
+  return `${[rows, ...options].join(', ')} | ${lines.map(showLine).join('; ')}${suffix}`
 }

@@ -2,7 +2,7 @@
 
 import * as fc from 'fast-check'
 import { seeded } from '../seeds.ts'
-import { anyProgram, blocks, races, shortPrograms, withEachFault } from './generate.ts'
+import { anyProgram, blocks, races, shortPrograms, starts, withEachFault } from './generate.ts'
 import { showProgram, type Program } from './program.ts'
 import type { Outcome } from './world.ts'
 
@@ -21,7 +21,8 @@ export const SEARCHES = {
   short: (run: Run, index: number) => findFailure(run, SHORT.at(index)),
   seeds: searchSeed,
   blocks: (run: Run, index: number) => findFailure(run, BLOCKS.at(index)),
-  races: (run: Run, index: number) => searchFaults(run, RACES.at(index))
+  races: (run: Run, index: number) => searchFaults(run, RACES.at(index)),
+  starts: (run: Run, index: number) => findFailure(run, STARTS.at(index))
 } satisfies Record<string, (run: Run, index: number) => Promise<Failure | undefined>>
 
 /** An enumeration in a fixed random order, so that any range of it is a fair sample. */
@@ -47,6 +48,7 @@ class Shuffled {
 export const SHORT = new Shuffled(shortPrograms)
 export const BLOCKS = new Shuffled(blocks)
 export const RACES = new Shuffled(races)
+export const STARTS = new Shuffled(starts)
 
 async function findFailure (run: Run, program: Program): Promise<Failure | undefined> {
   const { fault } = await run(program)

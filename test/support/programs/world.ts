@@ -45,6 +45,13 @@ const BLOCK_TIME = 150
 const STEP_TIMEOUT = 20_000
 /** Milliseconds after a crash within which the cluster has recovered. */
 const RECOVERY_TIME = 10_000
+/**
+ * The most milliseconds between two processes that start together. `ready()` waits about a second for answers anyway,
+ * so only a handshake that begins late can outlast it.
+ */
+const START_GAP = 700
+/** The keys that a process reads after `ready()`: so many that it almost always owns one. */
+const START_KEYS = 12
 /** These reads follow each program, in every process, after those that the program itself has made. */
 const FINAL_READS: StepName[] = ['row(7)', "row('7')", 'page()']
 /** They are repeated after one of these times, in milliseconds, to see which values have expired. */
@@ -87,14 +94,16 @@ export class World {
     this.#build = build
     this.#program = program
     this.#history = history
-    this.#fleet = new Fleet(build, clock, (from, to) => this.#onMessage(from, to))
+    this.#fleet = new Fleet(build, clock, (...message) => this.#onMessage(...message))
   }
 
   async run (): Promise<Outcome> {
-    const { members, lines, seed, limits = {} } = this.#program
+    const { members, lines, seed, limits = {}, handshakeDelay } = this.#program
     const history = this.#history
     try {
-      for (const name of ['a', 'b', 'c'].slice(0, members)) await this.#start(name)
+      const names = ['a', 'b', 'c'].slice(0, members)
+      if (handshakeDelay === undefined) for (const name of names) await this.#start(name)
+      else await this.#startTogether(names)
       await this.#fleet.settle()
       // a full log or too many tags may cost a query; small frames may not
       if (Object.keys(limits).some(name => name !== 'MAX_BATCH_KEYS')) history.writes.beginLoss()
@@ -220,6 +229,37 @@ export class World {
     }
   }
 
+  /** Starts processes that all dial each other. One whose `ready()` has resolved must cache what it loads. */
+  async #startTogether (names: string[]): Promise<void> {
+    const loaded = new Set<string>()
+    const readings: Array<Promise<void>> = []
+    this.#fleet.reserveHosts(names.length)
+    for (const name of names) {
+      await sleep(Math.random() * START_GAP)
+      const process = await this.#start(name)
+      const { cache } = process.member
+      let isReady = false
+      const group = cache.group('start', {
+        load: key => {
+          this.#history.note(`  ${name} loads ${key}`)
+          if (loaded.has(key)) this.#history.fail('a key is loaded again after ready()')
+          // an owner that is not ready yet may keep nothing
+          if (isReady) loaded.add(key)
+          return key
+        }
+      })
+      readings.push(this.#watch(process, `${name}: ready(), and repeated reads`, async () => {
+        await cache.ready({ members: names.length })
+        isReady = true
+        await Promise.all(Array.from({ length: START_KEYS }, async (_, i) => {
+          await group.get(`${name}${i}`)
+          await group.get(`${name}${i}`)
+        }))
+      }))
+    }
+    await Promise.all(readings)
+  }
+
   async #start (name: string): Promise<Process> {
     const release = `r${this.#deploys}`
     const { setup } = this.#program
@@ -263,11 +303,13 @@ export class World {
       other !== process && other.app.hasJoined && other.name !== 'client' && other.name !== 'script')
   }
 
-  #onMessage (from: MemoryHost, to: MemoryHost): number {
+  #onMessage (from: MemoryHost, to: MemoryHost, isFirstAnswer: boolean): number {
+    const { fault, handshakeDelay } = this.#program
+    const isStarting = this.#messages === undefined
+    if (isStarting && isFirstAnswer && handshakeDelay !== undefined) return Math.floor(Math.random() * handshakeDelay)
     const receiver = VirtualLines.areEnabled ? this.#fleet.members.values().find(({ host }) => host === to) : undefined
     const blockedFor = ((receiver && linesOf(receiver))?.blockedUntil ?? 0) - Date.now()
     const latency = Math.max(0, blockedFor) + Math.floor(Math.random() * LATENCY)
-    const { fault } = this.#program
     if (this.#messages === undefined || this.#messages++ !== fault?.message) return latency
     if (fault.is === 'held back') return HOLD_TIME
     const host = fault.is === 'crashes its sender' ? from : to
