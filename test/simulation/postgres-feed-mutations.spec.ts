@@ -2,13 +2,14 @@
 
 import { expect } from 'chai'
 import { CommitBacklog } from '../../src/adapters/postgres/feed/backlog.ts'
+import { Follower } from '../../src/adapters/postgres/feed/follower.ts'
 import { Listener } from '../../src/adapters/postgres/feed/listener.ts'
 import { ListenerHost } from '../../src/adapters/postgres/feed/listener-host.ts'
 import { Roles } from '../../src/adapters/postgres/feed/roles.ts'
 import { Connection } from '../support/feed-sim/connection.ts'
 import { SimProcess } from '../support/feed-sim/process.ts'
 import {
-  simulateOverlappingFaults, simulateSingleFaults, simulateSlowCluster, type Outcome
+  simulateLargeFleet, simulateOverlappingFaults, simulateSingleFaults, simulateSlowCluster, type Outcome
 } from '../support/feed-sim/simulate.ts'
 import { nothing, patch } from '../support/patch.ts'
 
@@ -46,6 +47,11 @@ const MUTATIONS: Record<string, Mutation> = {
     apply: () => patch(SimProcess, 'expire', () => () => Promise.resolve()),
     simulate: simulateOverlappingFaults,
     violates: /longer than maxLag/
+  },
+  'a process ignores the expiries of the others': {
+    apply: () => patch(Follower, 'onExpiry', () => nothing),
+    simulate: simulateLargeFleet,
+    violates: /expiries a second/
   },
   'a listener that is no longer chosen keeps its stream': {
     apply: () => patch(Roles, 'shouldListen', original => function (this: Roles, isListening, now) {

@@ -95,6 +95,10 @@ export class MemberFeed implements Feed {
     return outside(() => this.#follower.answer(question))
   }
 
+  onExpiry (tag: string): void {
+    this.#follower.onExpiry(tag)
+  }
+
   stats (): FeedStats {
     return this.#follower.stats()
   }

@@ -115,6 +115,7 @@ export class RingCore {
       lacksLease,
       saidGoodbye: id => membership().get?.(id)?.state === 'left',
       onQuorum: isHeld => { node.events.emit('quorum', isHeld) },
+      onExpiry: removal => { node.events.emit('expiry', removal) },
       ownedLately: (key, group) => this.transfers.ownedLately(key, group)
     })
     this.lease = new OwnLease(context, this.coherence)

@@ -7,6 +7,7 @@ import type { Search } from '../discovery/search.ts'
 import type { CacheGroup } from '../read/cache-group.ts'
 import type { MemberRecord } from '../membership/record.ts'
 import type { AwakeClock } from '../model/awake-clock.ts'
+import type { Removal } from '../model/removal.ts'
 import type { Clock } from '../runtime/time/clock.ts'
 import type { Warn } from '../runtime/process/warnings.ts'
 import type { OwnGroups } from './group-ring.ts'
@@ -36,6 +37,8 @@ export interface NodeEvents {
   nameChecked: []
   /** This node lacks its quorum, or has it again. */
   quorum: [isHeld: boolean]
+  /** This node has applied a new expiry, its own or another member's. */
+  expiry: [removal: Removal]
   handOver: [progress: HandOverProgress]
 }
 

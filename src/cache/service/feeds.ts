@@ -1,7 +1,7 @@
 // The feeds of a member: routes their questions, and stops and starts them with the member.
 
 import { json } from '../memory/codec/index.ts'
-import { EVERY_GROUP, type Removal } from '../model/removal.ts'
+import { EVERY_GROUP, namesOf, type Removal } from '../model/removal.ts'
 import type { Feed, FeedHost, FeedStats } from '../model/types/feed.ts'
 import type { Member } from '../model/types/group.ts'
 import type { Channel, ChannelOptions } from '../rpc/channel.ts'
@@ -64,6 +64,12 @@ export class Feeds implements FeedHost {
 
   expireByTag (tag: string): Promise<void> {
     return this.#init.broadcast([{ kind: 'tag', group: EVERY_GROUP, tag, isExpiry: true }])
+  }
+
+  onExpiry (removal: Removal): void {
+    // only feeds expire something in all groups
+    if (removal.group !== EVERY_GROUP) return
+    for (const tag of namesOf(removal)) for (const feed of this.#feeds.values()) feed.onExpiry(tag)
   }
 
   /** A member with caching turned off reports no feed, because it does not depend on one. */

@@ -222,6 +222,7 @@ export class CacheService extends TypedEventEmitter<GroupcacheEvents>
         this.safeDispatchEvent('ring:change', { detail: { members: this.members } })
       })
       .on('quorum', isHeld => { monitor.onQuorum(isHeld) })
+      .on('expiry', removal => { this.feeds.onExpiry(removal) })
       .on('handOver', progress => {
         monitor.metrics?.handOver(progress)
         this.safeDispatchEvent('handover:progress', { detail: progress })

@@ -1,6 +1,7 @@
 // Keeps the members' copies of each other's values coherent. This file connects the parts of the removal protocol to
 // each other, to the requests of peers, and to the changes of the ring. See docs/internals/removals.md.
 
+import { isExpiry } from '../model/removal.ts'
 import {
   CATCH_UP, CATCH_UP_EXCEPT, CONFIRM, FILLED, HEARD, IS_AWAITED, IS_MEMBER, NEW_OWNERS, REPLICATE, REPLICATING,
   SHORT_STORE, STORE, STORE_IF, VOTE, type Report
@@ -74,6 +75,7 @@ export class Coherence {
     const open = this.openWrites = new OpenWrites(ports, startRemovals)
     const applier = new Applier(ports, removalLog, bars.dependents, announced => {
       if (open.hasSets && !this.#completer.isOwn(announced.ticket)) open.onForeignWrite(announced)
+      if (isExpiry(announced.removal)) ports.onExpiry(announced.removal)
     })
     const broadcaster = this.broadcaster = new Broadcaster(ports, {
       removalLog,

@@ -48,6 +48,8 @@ export interface Ports {
   } | undefined
   /** Called when this member lacks its quorum, and when it has it again. */
   readonly onQuorum: (isHeld: boolean) => void
+  /** Called when this member has applied a new expiry. */
+  readonly onExpiry: (removal: Removal) => void
   /** Called after this process was frozen, if the others may have declared it dead. */
   readonly onStandstill: () => void
 }

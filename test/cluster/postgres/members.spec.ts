@@ -2,9 +2,11 @@
 
 import { expect } from 'chai'
 import { fileURLToPath } from 'node:url'
+import { Follower } from '../../../src/adapters/postgres/feed/follower.ts'
 import { stopClusters, testCluster, testNodes } from '../../support/clusters.ts'
 import { execute } from '../../support/installed.ts'
 import { startCluster, stopNodes } from '../../support/nodes.ts'
+import { patch } from '../../support/patch.ts'
 import { usePostgres } from '../../support/postgres/servers.ts'
 import { feedOf, openShop, openShops, pricesAt, takeLoads, untilSettled } from '../../support/postgres/shop.ts'
 import { rejection } from '../../support/thrown.ts'
@@ -177,5 +179,19 @@ describe('members that follow PostgreSQL', function () {
     await db.write(() => database.setPrice(1, 3))
     expect(await pricesAt(shops, 1)).to.deep.equal([3, 3])
     await until(() => shops.every(shop => feedOf(shop).state === 'live'), { what: 'the end of the lapse' })
+  })
+
+  it('all hear of the expiry of a lapsed member, so that they can skip their own', async () => {
+    const told = new Set<Follower>()
+    using patches = new DisposableStack()
+    patches.defer(patch(Follower, 'onExpiry', original => function (this: Follower, tag) {
+      if (tag === this.catalog.tag) told.add(this)
+      original.call(this, tag)
+    }))
+    const caches = await testNodes(2)
+    await Promise.all(caches.map((cache, i) => openShop(cache, database, { maxLag: i === 0 ? '2s' : '10m' })))
+
+    await servers.main.restart(() => until(() => told.size === 2, { what: 'an expiry at both members' }))
+    expect(Array.from(told, follower => follower.stats().state)).to.include('live')
   })
 })

@@ -190,7 +190,12 @@ export class SimProcess implements Host, FeedCluster {
   }
 
   expire (tag: string): Promise<void> {
-    return this.#broadcast(() => { this.#surroundings.results.expire(tag) })
+    const { world, results, processes } = this.#surroundings
+    world.expiries++
+    return this.#broadcast(() => {
+      results.expire(tag)
+      for (const each of processes) world.scheduler.after(world.latency(), () => { each.follower.onExpiry(tag) }, each)
+    })
   }
 
   /** A removal is lost if its sender is killed first. */

@@ -22,6 +22,8 @@ const LARGE_FLEET = 30
 const MAX_QUESTION_RATE = 20
 /** The removals in a second. One after the other, there would be about 80. */
 const MAX_REMOVAL_RATE = 40
+/** The expiries in a second of a lapse. If each process sent its own, there would be 56. */
+const EXPIRY_RATE = { min: 1.8, max: 8 }
 
 const PROCESS_FAULTS: Record<string, (fleet: Fleet, process: SimProcess) => void> = {
   'is killed': (_fleet, process) => { process.kill() },
@@ -144,9 +146,15 @@ export function simulateLargeFleet (seed: number): Promise<Outcome> {
     await fleet.checkSettled()
 
     fleet.mayReject = true
-    server.update(0, 0, 2 * MAX_LAG)
+    // any one row may be locked
+    for (let row = 0; row < ROWS; row++) server.update(row, 0, 2 * MAX_LAG)
     await world.run(MAX_LAG / 2)
     await check('without a proof', MAX_LAG)
+
+    world.expiries = 0
+    await world.run(MAX_LAG / 3)
+    const rate = world.expiries / (MAX_LAG / 3 / 1_000)
+    if (rate < EXPIRY_RATE.min || rate > EXPIRY_RATE.max) world.violate(`the fleet sends ${rate} expiries a second`)
   })
 }
 

@@ -16,6 +16,8 @@ export class World {
   questions = 0
   /** The removals that listeners have begun. */
   removals = 0
+  /** The expiries that lapsed followers have begun. */
+  expiries = 0
   /** The names of the processes that have begun them. */
   readonly removers = new Set<string>()
   /** The sender of a removal takes so many milliseconds for the acknowledgement of each member. */

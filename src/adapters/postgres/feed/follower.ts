@@ -21,6 +21,11 @@ import type { FeedAnswer, FeedContext, FreshProof, Proof, ProofRequest, FeedQues
 const MAX_LEAVE_TIME = 3_000
 /** Between two attempts of a call that waits. */
 const RETRY_DELAY = 50
+/**
+ * In a lapse, a process skips its expiry for so long after any other. Each is a message to every member, so those of
+ * all processes would overload a large cluster. Less than a tick, so that a process does not skip after its own.
+ */
+const MIN_EXPIRY_INTERVAL = 0.8 * TICK
 
 export class Follower {
   readonly #context: FeedContext
@@ -36,6 +41,8 @@ export class Follower {
   #proof: Proof | undefined
   /** When a listener has last confirmed the catalog, in real time. */
   #confirmedAt = -Infinity
+  /** When any member has last expired the results, in real time. */
+  #expiredAt = -Infinity
   #lag = 0
   /** What has gone wrong since the last proof. */
   #problem: string | undefined
@@ -111,6 +118,10 @@ export class Follower {
     return { ...await this.#listener.answer(question), status: this.#status }
   }
 
+  onExpiry (tag: string): void {
+    if (tag === this.#catalog.tag) this.#expiredAt = this.#context.clock.now()
+  }
+
   stats (): FeedStats {
     const { role, clears } = this.#listener
     const overdue = this.#deadline.overdue(this.#now())
@@ -161,7 +172,10 @@ export class Follower {
   #tick (): void {
     const now = this.#now()
     if (!this.#context.isEnabled || this.#phase === 'created') return
-    if (this.#state === 'lapsed' || now > this.#deadline.end) void this.#lapse()
+    const isExpiryDue = this.#state === 'lapsed'
+      ? this.#context.clock.now() - this.#expiredAt >= MIN_EXPIRY_INTERVAL
+      : now > this.#deadline.end
+    if (isExpiryDue) void this.#lapse()
     this.#listener.tick(this.#catalog.version)
     this.#updateRole()
     void this.#ask(TICK)

@@ -27,6 +27,8 @@ export interface Feed {
   readonly id: string
   /** Both the question and the answer are JSON. */
   answer (question: never): Promise<unknown>
+  /** The member has applied a call of {@link FeedHost.expireByTag}, made by any feed of any member. */
+  onExpiry (tag: string): void
   stats (): FeedStats
   /** The member has handed over its values, and says goodbye when this resolves. Never rejects. */
   leave (): Promise<void>

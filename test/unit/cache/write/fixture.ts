@@ -46,6 +46,7 @@ export function fixture (ring: string[], clock = new FakeClock()): Fixture {
     saidGoodbye: () => false,
     warnOfWrite: () => {},
     onQuorum: () => {},
+    onExpiry: () => {},
     onStandstill: () => {}
   }
   const coherence = new Coherence(ports)
