@@ -2,6 +2,7 @@
 
 import { expect } from 'chai'
 import { CommitBacklog } from '../../src/adapters/postgres/feed/backlog.ts'
+import { Changes } from '../../src/adapters/postgres/feed/changes.ts'
 import { Follower } from '../../src/adapters/postgres/feed/follower.ts'
 import { Listener } from '../../src/adapters/postgres/feed/listener.ts'
 import { ListenerHost } from '../../src/adapters/postgres/feed/listener-host.ts'
@@ -9,7 +10,8 @@ import { Roles } from '../../src/adapters/postgres/feed/roles.ts'
 import { Connection } from '../support/feed-sim/connection.ts'
 import { SimProcess } from '../support/feed-sim/process.ts'
 import {
-  simulateLargeFleet, simulateOverlappingFaults, simulateSingleFaults, simulateSlowCluster, type Outcome
+  simulateLargeFleet, simulateOverlappingFaults, simulateQuietMigration, simulateSingleFaults, simulateSlowCluster,
+  type Outcome
 } from '../support/feed-sim/simulate.ts'
 import { nothing, patch } from '../support/patch.ts'
 
@@ -41,6 +43,13 @@ const MUTATIONS: Record<string, Mutation> = {
       if (this.isLeading) original.call(this, table, row)
     }),
     simulate: simulateSingleFaults,
+    violates: /outdated/
+  },
+  'a listener forgets the columns that are no longer key columns': {
+    apply: () => patch(Changes, 'addRows', original => function (this: Changes, table, tags) {
+      original.call(this, table, [...tags].filter(tag => !tag.endsWith('?')))
+    }),
+    simulate: simulateQuietMigration,
     violates: /outdated/
   },
   'nothing expires during a lapse': {

@@ -198,7 +198,7 @@ export function simulateQuietMigration (seed: number): Promise<Outcome> {
     await world.run(world.between(0, 5_000))
     for (const process of [...fleet.withRole('leader'), ...fleet.withRole('standby')]) fleet.stop(process)
 
-    await world.run(world.between(0, 3 * MAX_LAG))
+    await world.run(world.between(MAX_LAG, 2 * MAX_LAG))
     fleet.hasWrites = true
     await world.run(MAX_LAG)
     await fleet.checkSettled()

@@ -2,6 +2,7 @@
 // commits are removed, and expires the results of the database while it has none.
 
 import { messageOf, notStarted, show } from '../../../cache/model/errors.ts'
+import { singleFlight } from '../../../cache/runtime/async/single-flight.ts'
 import { every, pause, within } from '../../../cache/runtime/time/clock.ts'
 import { FeedSetupError, FeedUnavailableError } from '../errors.ts'
 import { tagsOfRead } from '../schema/declarations.ts'
@@ -22,8 +23,8 @@ const MAX_LEAVE_TIME = 3_000
 /** Between two attempts of a call that waits. */
 const RETRY_DELAY = 50
 /**
- * In a lapse, a process skips its expiry for so long after any other. Each is a message to every member, so those of
- * all processes would overload a large cluster. Less than a tick, so that a process does not skip after its own.
+ * A lapsed process skips its expiry if any member has sent one within this time, because each expiry is a message to
+ * every member. The time is less than a tick, so that a process does not skip after its own expiry.
  */
 const MIN_EXPIRY_INTERVAL = 0.8 * TICK
 
@@ -33,6 +34,8 @@ export class Follower {
   readonly #deadline: Deadline
   readonly #listener: ListenerHost
   readonly #stopTicks: () => void
+  /** The questions for the status of a listener whose proof is slow, by its peer id. */
+  readonly #streamChecks = new Map<string, Promise<unknown>>()
   #catalog: Catalog
   #catalogChange: Promise<void> | undefined
   /** 'created': the member has not met its cluster yet. */
@@ -252,7 +255,7 @@ export class Follower {
     const open = { isLate: false }
     const onEnd = this.#roles.onQuestion(member, open)
     const stopWatching = request && this.#whenLate(member, request, () => {
-      if (!open.isLate) onLate?.()
+      onLate?.()
       open.isLate = true
     })
     try {
@@ -270,21 +273,26 @@ export class Follower {
     }
   }
 
-  /** A request that accepts an older proof waits that much longer. @returns a function that ends the watch */
-  #whenLate (member: Member, { maxAge }: ProofRequest, onLate: () => void): () => void {
+  /**
+   * Calls `onLate` at most once. A request that accepts an older proof waits that much longer for a stall.
+   * @returns a function that ends the watch
+   */
+  #whenLate (member: Member, { maxAge, isFirstChoice }: ProofRequest, onLate: () => void): () => void {
     const { cluster, clock, maxLag } = this.#context
+    const watches = new DisposableStack()
+    const report = (): void => {
+      if (watches.disposed) return
+      watches.dispose()
+      onLate()
+    }
+    watches.adopt(clock.setTimeout(report, HEDGE.shareOfMaxLag * maxLag), timer => { clock.clearTimeout(timer) })
+    if (!member.self) watches.defer(cluster.whenStalled(member, HEDGE.stall + maxAge, report))
     const checkStream = async (): Promise<void> => {
-      await this.#send(member)
-      if (this.#roles.isStalled(member)) onLate()
+      await singleFlight(this.#streamChecks, idOf(member), () => this.#send(member))
+      if (this.#roles.isStalled(member)) report()
     }
-    const streamTimer = clock.setTimeout(() => { void checkStream() }, HEDGE.stall + maxAge)
-    const proofTimer = clock.setTimeout(onLate, HEDGE.shareOfMaxLag * maxLag)
-    const stopWatching = member.self ? undefined : cluster.whenStalled(member, HEDGE.stall + maxAge, onLate)
-    return () => {
-      clock.clearTimeout(streamTimer)
-      clock.clearTimeout(proofTimer)
-      stopWatching?.()
-    }
+    if (isFirstChoice) watches.defer(every(clock, HEDGE.stall + maxAge, () => { void checkStream() }))
+    return () => { watches.dispose() }
   }
 
   /** A process names rows only by a catalog that a listener has. @returns whether it has this version now */

@@ -66,7 +66,8 @@ export class Listener implements StreamReceiver {
   #batchTimer: Timer | undefined
   #leadsUntil = -Infinity
   #silentTicks = 0
-  #lastCommitAt = -Infinity
+  /** When the last row or commit has come. A heartbeat says nothing about the connection that writes the marks. */
+  #deliveredAt = -Infinity
 
   constructor (context: FeedContext, catalog: Catalog, events: ListenerEvents) {
     this.#context = context
@@ -89,7 +90,7 @@ export class Listener implements StreamReceiver {
   }
 
   get isStalled (): boolean {
-    return this.#context.clock.now() - Math.max(this.#marks.awaitedSince, this.#lastCommitAt) > HEDGE.streamStall
+    return this.#context.clock.now() - Math.max(this.#marks.awaitedSince, this.#deliveredAt) > HEDGE.streamStall
   }
 
   /** Takes note of any member's proof. */
@@ -153,12 +154,13 @@ export class Listener implements StreamReceiver {
   }
 
   onRow (oid: number, row: LoggedRow): void {
+    const now = this.#deliveredAt = this.#context.clock.now()
     const table = this.#findTable(oid)
     const changes = this.#transaction
     if (table === undefined || changes.hasAllRows(table.tag)) return
     if (!changes.has(table.tag) && !this.#sweptTables.has(table.tag)) {
-      // the results of a reader with an older catalog outlast it, so the first change after that time removes them too
-      if (this.#context.clock.now() >= this.#mayMissReadersUntil) this.#sweptTables.add(table.tag)
+      // the results of a missed reader stay cached until their table changes, which may be much later
+      if (now >= this.#mayMissReadersUntil) this.#sweptTables.add(table.tag)
       changes.addRows(table.tag, tagsOfOtherColumns(table))
     }
     changes.addRows(table.tag, tagsOfRow(table, row))
@@ -170,7 +172,7 @@ export class Listener implements StreamReceiver {
   }
 
   onCommit (position: Position, xid: number, mark: string | undefined): void {
-    this.#lastCommitAt = this.#context.clock.now()
+    this.#deliveredAt = this.#context.clock.now()
     this.#backlog.add(position, xid, this.#transaction, mark !== undefined)
     this.#transaction = new Changes(MAX_TRANSACTION_TAGS)
     if (mark !== undefined) {

@@ -40,7 +40,7 @@ export class MarkWriter {
     return this.#open.size > 0
   }
 
-  /** When the oldest mark was written that the stream has not delivered yet. Infinity if there is none. */
+  /** When the write of the oldest mark began that the stream has not delivered. Infinity if there is none. */
   get awaitedSince (): number {
     return this.#open.values().find(({ position }) => position === undefined)?.writtenAt ?? Infinity
   }

@@ -10,7 +10,7 @@ export const TICK = 500
 export const HEDGE = {
   /** The listener shows no sign of life for this long. */
   stall: 350,
-  /** It answers, but has waited this long for a mark, and its stream has delivered no commit meanwhile. */
+  /** It answers, but has waited this long for a mark, and its stream has delivered no change meanwhile. */
   streamStall: 250,
   /** It has no proof after this share of `maxLag`. */
   shareOfMaxLag: 1 / 4
