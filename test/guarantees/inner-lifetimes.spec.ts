@@ -88,6 +88,21 @@ describe('a result', () => {
       expect(warnings[0]).to.include('passOn: false')
     })
 
+    for (const write of ['removeByTag', 'expireByTag'] as const) {
+      it(`causes no such warning if one was not cached only because of a write: ${write}`, async () => {
+        const price = memoizeAll(cluster, async () => {
+          await sleep(100)
+          return 5
+        }, { tags: ['prices'] })
+        const page = memoizeAll(cluster, (id, at) => price[at](id))
+        const warnings = await warningsOf('GROUPCACHE_SHORTENED_TTL', async () => {
+          const writing = sleep(50).then(() => price.b.group[write]('prices'))
+          await Promise.all([...keys.map(key => page.a(key)), writing])
+        })
+        expect(warnings).to.deep.equal([])
+      })
+    }
+
     it('is not offered to its loader again once they have ended', async () => {
       let cents = 5
       const price = memoizeAll(cluster, () => cents, { ttl: '2s' })

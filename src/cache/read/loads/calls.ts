@@ -225,7 +225,7 @@ export class LoadCalls<V> {
       if (task === undefined) continue
       let result
       try {
-        result = run.encode(key, task.hasCaller)
+        result = run.encode(key, task.flight, task.hasCaller)
         hasValues = true
         isShared &&= result.unshared === undefined
         this.sharing.noteRun(isShared)

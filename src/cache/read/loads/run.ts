@@ -13,11 +13,11 @@ import { ANY_SOURCE, BRIEF_TAG } from '../../model/reserved-tags.ts'
 import { Dependencies, recording } from '../tags/dependencies.ts'
 import { BRIEF_TTL, jittered } from '../tags/lifetime.ts'
 import { tagsOfLoaded } from '../tags/limit.ts'
-import { warnOfCaughtError, warnOfLoader } from './loader-warnings.ts'
+import { warnOfCaughtError, warnOfLoader, warnOfShortenedTtl } from './loader-warnings.ts'
 import type { LoadContext } from '../../model/types/group.ts'
 import type { Abortable } from '../../runtime/async/cancellation.ts'
 import type { WatchedLoad } from './cycle-detector.ts'
-import type { FlightResult } from '../flights.ts'
+import type { Flight, FlightResult } from '../flights.ts'
 import type { GroupState } from '../group-state.ts'
 
 /** The ttl and tags that a loader last set for a value. Calls after the loader has settled come too late. */
@@ -171,14 +171,16 @@ export class LoadRun<V> {
    * @param hasCaller - see {@link LoadTask.hasCaller}
    * @throws CodecError | ValueTooLargeError; LoadError if the loader has returned an error for the key
    */
-  encode (key: string, hasCaller: boolean): FlightResult {
+  encode (key: string, flight: Flight<string>, hasCaller: boolean): FlightResult {
     const { encoder, settings } = this.group
     const row = this.rows.get(plainKey(key)) as LoadedRow
     if (row.isError === true) throw new LoadError({ ...this.group.subject(key), cause: row.value })
     const { bytes, decoded, isShared } = encoder.encodeResult(key, row.value as V, hasCaller)
-    const { ttl: limited, deadline } = this.lifetimeOf(row.ttl ?? settings.ttl)
+    const { ttl: limited, deadline, cutBy } = this.lifetimeOf(row.ttl ?? settings.ttl)
     const loaded = { key, tags: row.tags ?? NO_TAGS, version: this.version, deadline }
     const tags = tagsOfLoaded(this.group, loaded, this.dependencies, this.keys.length)
+    // an inner value that expires during its load has a ttl of 0 for that reason alone, and this result is stale too
+    if (cutBy !== undefined && flight.mayKeep(tags)) warnOfShortenedTtl(this.group.name, cutBy)
     const isUncacheable = row.ttl === 0 || tags[0] === ANY_SOURCE
     let ttl = isUncacheable ? 0 : limited
     if (tags[0] === BRIEF_TAG && ttl > BRIEF_TTL) {
@@ -207,23 +209,27 @@ export class LoadRun<V> {
     return tagsOfLoaded(this.group, loaded, this.dependencies, this.keys.length)
   }
 
-  /** The ttl of a result with its jitter, within what the run has read, and the dependency on its deadline. */
-  private lifetimeOf (own: number): { ttl: number, deadline?: string | undefined } {
+  /**
+   * The ttl of a result with its jitter, within what the run has read, and the dependency on its deadline.
+   * For `cutBy`, see {@link Lifetime.cutBy}.
+   */
+  private lifetimeOf (own: number): { ttl: number, deadline?: string | undefined, cutBy?: string | undefined } {
     const lifetime = this.dependencies?.lifetime
     if (lifetime === undefined) return { ttl: jittered(own, this.jitter) }
-    const { name, clock, ring, policy } = this.group
+    const { clock, ring, policy } = this.group
     const now = clock.now()
     // the owner settles a ttl that is unset, unless it is shortened here
     let known = own === UNSET_TTL ? this.group.settledTtl : own
     if (known === UNSET_TTL) known = ring.termsElsewhere()?.ttl ?? DEFAULT_TTL
     const shortened = lifetime.shorten(known, this.jitter, now)
-    lifetime.warnOfCut(name, known)
+    const cutBy = lifetime.cutBy(known)
     const deadline = lifetime.deadlineAfter(shortened ?? jittered(known, this.jitter), now)
-    if (shortened === undefined) return { ttl: jittered(own, this.jitter), deadline }
+    if (shortened === undefined) return { ttl: jittered(own, this.jitter), deadline, cutBy }
     // a value that ends with its sources is marked, because a loader must not return it again as `previous`
     return {
       ttl: shortened,
-      deadline: deadline ?? (policy?.isRunByCallers === true ? undefined : deadlineDependency(Infinity))
+      deadline: deadline ?? (policy?.isRunByCallers === true ? undefined : deadlineDependency(Infinity)),
+      cutBy
     }
   }
 

@@ -8,7 +8,6 @@ import { deadlineDependency, deadlineOf, kindOf } from '../../model/dependencies
 import { listOf, type Tags } from '../../model/packed-tags.ts'
 import { UNSET_TTL } from '../../model/ttl.ts'
 import { BRIEF_TAG } from '../../model/reserved-tags.ts'
-import { warnOfShortenedTtl } from '../loads/loader-warnings.ts'
 import type { Reads } from './reads.ts'
 
 /** A value lives up to this fraction shorter than its ttl. */
@@ -85,8 +84,9 @@ export class Lifetime {
     return this.#limit >= own && shortened === ttl ? undefined : Math.max(0, shortened)
   }
 
-  warnOfCut (group: string, own: number): void {
-    if (this.#shortest < Infinity && this.#shortest <= own * NOTABLE_CUT) warnOfShortenedTtl(group, this.#shortestGroup)
+  /** The group whose values cut a result's own ttl by so much that it deserves a warning, if any. */
+  cutBy (own: number): string | undefined {
+    return this.#shortest < Infinity && this.#shortest <= own * NOTABLE_CUT ? this.#shortestGroup : undefined
   }
 
   /** The dependency that passes the deadline on from a result, which is fresh for `ttl` milliseconds from now. */
