@@ -143,7 +143,10 @@ async function reloadUnderTraffic (): Promise<void> {
     .finally(() => { isOver = true })
   for (let id = 1; id <= PRODUCTS; id++) await request(id)
   await pm2('ping')
-  const killed = (await readFile(join(home, 'pm2.log'), 'utf8')).split('SIGKILL').length - 1
+  const log = await readFile(join(home, 'pm2.log'), 'utf8')
+  const killed = log.split('SIGKILL').length - 1
+  // the log shows how long each worker took to start and to stop
+  if (killed > 0) console.error(log.replace(/^.*failed to kill.*\n/gm, ''))
   const unchanged = (await productQueries()).filter(({ id }) => id > CHANGED)
   console.log(`${RELOADS} reloads: ${killed} workers killed, ${stale} of ${reads} reads stale`)
   console.log(`${unchanged.length - before} queries for unchanged rows`)
